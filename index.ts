@@ -20,7 +20,6 @@ export type {
   Timer,
   Timers,
   TokenRequest,
-  TokenWish,
 } from "./api/actor/context.ts";
 export type { ErrorDetails } from "./api/actor/error-details.ts";
 export {
@@ -102,7 +101,6 @@ export type * from "./api/mesh/mesh-events.ts";
 export type * from "./api/mesh/mesh-options.ts";
 export type {
   FrameTransport,
-  FrameWay,
   LostNode,
   NodeOptions,
   NodeStatus,
@@ -231,7 +229,7 @@ export type { ArrivalTime } from "./coordination/planning/arrival-time.ts";
 export type { QuorumDecision, QuorumOf } from "./coordination/planning/quorum.ts";
 export type { AgentHealth, DownReason, LastError } from "./coordination/registry/agent-health.ts";
 export { createMesh } from "./create-mesh.ts";
-export type { ActorResource, Belonging } from "./mailbox/actor-resource.ts";
+export type { ActorResource } from "./mailbox/actor-resource.ts";
 export type * from "./network/web/api.ts";
 export { attachMesh } from "./network/web/attach-mesh.ts";
 export { isReady, notifyReady } from "./platform/deploys.ts";

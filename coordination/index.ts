@@ -9,8 +9,6 @@ export { WaitGraph } from "./deadlocks/wait-graph.ts";
 export type { Kpi, RecoveryScope } from "./kpis/kpi.ts";
 export type { ArrivalErrors, KpiSet, RecoveryTimes } from "./kpis/kpi-period.ts";
 export {
-  KpiBook,
-  type KpiBookOptions,
   KpiStats,
   type KpiStatsOptions,
   type Kpis,
@@ -58,7 +56,6 @@ export {
   QUARANTINED,
   STARTING,
   STOPPED,
-  VACANT_SEAT,
   VACANT_SLOT,
 } from "./registry/agent-state.ts";
 export { foldCluster, foldSector } from "./registry/aggregate.ts";
@@ -136,8 +133,6 @@ export {
   type IndexRange,
   placeIndices,
   placeSectors,
-  sectorsOfWorker as sectorsOfShard,
-  spawnRangeOfWorker as spawnRangeOfShard,
 } from "./topology/placement.ts";
 export {
   agentIndex,

@@ -2,10 +2,8 @@
 import { join } from "node:path";
 import type { AgentHost } from "../api/mesh/agent-api.ts";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
-import type { ModelTarget } from "../api/named/ai-port.ts";
 import type { Topology } from "../coordination/topology/topology.ts";
 import { connectionLimit } from "../platform/files/open-files.ts";
-import { originOf } from "../platform/http/http-pool.ts";
 import { type Scheduler, systemLater } from "../platform/scheduler.ts";
 import { limitedPurses, shareBudgets } from "./budget-shares.ts";
 import { attendLimits, type LimitService } from "./limit/limit-service.ts";
@@ -70,11 +68,10 @@ export function openModel(field: string, options: unknown, host: ModelHost): Mod
 export function attendSlots(
   { nodes }: Pick<Mesh, "nodes">,
   { name, log, clock, later = systemLater }: ModelServiceHost,
-  defaultTarget?: ModelTarget,
 ): LimitService {
   // Half of the open files are left to the application's own connections.
   const maxLimit = Math.min(CALLS, Math.ceil(connectionLimit() / 2));
-  return attendLimits({ name, log, clock, later, nodes, maxLimit, defaultTarget });
+  return attendLimits({ name, log, clock, later, nodes, maxLimit });
 }
 
 /** Like {@link attendSlots}, and also funds this node's budgets. */
@@ -85,7 +82,7 @@ export function attendModel(
   host: ModelServiceHost,
 ): LimitService {
   const { shared, offset = 0, name, log } = host;
-  const { endpoint, chat, limits, period = "" } = readModelSettings(field, options);
+  const { limits, period = "" } = readModelSettings(field, options);
   const budget = new BudgetTree(shared, offset, topology, limits, 0);
   const isLasting = dataDir !== undefined && Object.values(limits).some(Boolean);
   // Next to the journal, so that `fresh` sets it aside too.
@@ -99,10 +96,7 @@ export function attendModel(
   const shares = isShared ? shareBudgets(budget, nodes, ledger, log, isLasting) : undefined;
   // A single node gets the whole budget.
   if (!isShared && !save) for (const purse of purses) budget.put(purse, budget.limitOf(purse) ?? 0);
-  const slots = attendSlots({ nodes }, host, {
-    endpoint: originOf(endpoint.url),
-    model: chat.model,
-  });
+  const slots = attendSlots({ nodes }, host);
   return {
     call: async (request) => (request === SPENT ? save?.() : slots.call(request)),
     longPauses: slots.longPauses,

@@ -171,6 +171,3 @@ export function resourceIn({ words, doubles, bytes }: Custody, slot: number): Ac
     throw new Error(`slot ${slot} holds no actor resource: kind ${Frame.type(words, at)}`);
   return resource;
 }
-
-/** @deprecated Use {@link ActorResource}. */
-export type Belonging = ActorResource;

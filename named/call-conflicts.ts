@@ -20,17 +20,13 @@ export function reportConflict(
   conflicts.noteCall(turn.self, turn.slot, detail, { name, message });
 }
 
-/**
- * CONFLICT as the answer to an operation, if `error` is a conflict. Any other sender gets the error itself, and so does
- * an operation while a node of release 0.4.0 runs.
- */
+/** CONFLICT as the answer to an operation, if `error` is a conflict. Any other sender gets the error itself. */
 export function operationConflict(
   { view }: NamedThread,
   cell: AgentCell,
   error: unknown,
 ): ReportedConflict | undefined {
   if (view.custody.kindOf(cell.slot) !== FrameKind.OPERATION) return undefined;
-  if (view.names?.peersGatherConflicts === false) return undefined;
   if (ConflictError.detailOf(error) === undefined) return undefined;
   return new ReportedConflict((error as ConflictError).data as ConflictDetail);
 }

@@ -261,7 +261,7 @@ export class NamedClient implements NamedAgents {
   }
 
   #handle(kind: string, key: string, options?: GetOptions, origin?: CallOrigin): object {
-    this.#stubs ??= new Stubs(this.kinds, this.#parts.main.thread.view.topology, this.table);
+    this.#stubs ??= new Stubs(this.kinds, this.#parts.main.thread.view.topology);
     return this.#stubs.get(this.#caller, kind, key, options, origin);
   }
 

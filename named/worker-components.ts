@@ -222,7 +222,7 @@ export function buildComponents(
       `a run has caught a ${className}, which after a crash keeps its fields but not its class; export the class from the kinds' module`,
     ),
   );
-  const stubs = new Stubs(outline, view.topology, table);
+  const stubs = new Stubs(outline, view.topology);
   const onRun = (run: Run): void => earlyCalls.onRun(run);
   const onLongWait = (run: Run): void => {
     blockedCalls.watch(run);

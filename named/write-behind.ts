@@ -270,8 +270,6 @@ export class WriteBehind {
 
   /** A body in the store carries its commit's rows. Once they are saved as rows, a large file would be stored twice. */
   async #trimBody(activation: Activation, saved: number): Promise<void> {
-    // A node of a release up to 0.4.0, which may join at any time, cannot read a trimmed body.
-    if (this.#thread.plan.hasNodes) return;
     const { name, hash, row, snapshot, record, revision, mustCommit } = activation;
     if (
       !snapshot ||

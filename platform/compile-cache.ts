@@ -8,14 +8,11 @@ import { existsSync, mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
 import * as modules from "node:module";
 import { homedir } from "node:os";
 import { dirname, isAbsolute, join, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
 import { attempt } from "../coordination/primitives/values.ts";
-import { packageUrl, runsFromSource } from "./package-files.ts";
+import { runsFromSource } from "./package-files.ts";
 
 /** Most files in the cache. It has one for each path that a thread has loaded, and is emptied beyond this. */
 const MAX_FILES = 5_000;
-/** Where the starters of 0.7.0 keep their cache, below `node_modules`. */
-export const STARTER_CACHE: string = join(".cache", "node");
 /** The subdirectory that each release of Node makes in a cache. Before 22.8 its name is a hash. */
 const RELEASE_DIRECTORY = /^(v\d+\.\d+\.\d+-.+|[0-9a-f]{8})$/;
 
@@ -45,18 +42,11 @@ export function saveCompileCache(): void {
   cache.flushCompileCache?.();
 }
 
-/** Empties a cache that has outgrown its limit, and deletes the unused caches of 0.7.0. Never throws. */
-export function tidyCompileCaches(): void {
+/** Empties a cache that has outgrown its limit. Never throws. */
+export function limitCompileCache(): void {
   attempt(() => {
     if (readdirSync(directory(), { recursive: true }).length > MAX_FILES)
       rmSync(directory(), { recursive: true });
-  });
-  attempt(() =>
-    rmSync(fileURLToPath(packageUrl("dist/chunks/compile-cache")), { recursive: true }),
-  );
-  attempt(() => {
-    const starters = resolve("node_modules", STARTER_CACHE);
-    if (!compileCachesInUse().includes(starters)) emptyCompileCache(starters);
   });
 }
 

@@ -14,7 +14,7 @@ export type LetterFilter = Pick<ReplayFilter, "reason" | "target">;
 /** What {@link replayAll} needs to know of a letter. */
 export type LetterRef = Pick<DeadLetter, "id" | "atMs" | "node" | "callerGaveUp">;
 
-/** The same, as one node sends it to another. Releases up to 0.5.0 send only the first two. */
+/** The same, as one node sends it to another. */
 export type MatchedLetter = [id: number, atMs: number, callerGaveUp?: true];
 
 /** The letters that {@link replayAll} works on. */

@@ -35,7 +35,7 @@ const BULK = 1;
 /** Maximum watches of one actor that are registered for the incarnations of one watcher. The oldest is dropped. */
 const MAX_INCARNATIONS = 8;
 
-/** A signal as it is sent. A `terminated` from 0.6.0 or earlier has no `watchId`, and comes only once. */
+/** A signal as it is sent. Only the `terminated` of a watch has a `watchId`. */
 type SentSignal = Signal & {
   readonly watchId?: number;
   /** The watcher, if it is a child on another node. The agent that the child belongs to passes the signal on. */
@@ -45,7 +45,7 @@ type SentSignal = Signal & {
 /** The watched actor's side of a watch. */
 interface Registration {
   readonly watcher: number;
-  readonly watchId: number | undefined;
+  readonly watchId: number;
   /** The row that gets the signal: the watcher's, or for a child on another node that of the agent it belongs to. */
   readonly target: number;
 }
@@ -326,11 +326,8 @@ export class DeathWatch {
     };
     const source = this.#rowOf(watched);
     const tag = isDirect ? tagOf(this.#thread.view.topology, watcher) : undefined;
-    if (watchId === undefined) this.#outbox.signal(source, target, signal, tag);
-    else {
-      this.#outbox.signal(source, target, { ...signal, watchId }, tag, URGENT);
-      this.#outbox.signal(source, target, { ...signal, watchId }, tag, BULK);
-    }
+    this.#outbox.signal(source, target, { ...signal, watchId }, tag, URGENT);
+    this.#outbox.signal(source, target, { ...signal, watchId }, tag, BULK);
     this.#thread.nudge();
   }
 

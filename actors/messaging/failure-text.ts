@@ -29,11 +29,6 @@ export function failureText(reason: string, thrown: unknown, maxBytes: number): 
 export function failureError(address: string, text: string): AgentFailedError {
   const at = text.indexOf("\0");
   if (at < 0) return new AgentFailedError(address, text);
-  try {
-    const cause = reviveError(JSON.parse(text.slice(at + 1)) as ErrorDetails);
-    return new AgentFailedError(address, text.slice(0, at), { cause });
-  } catch {
-    // A node of an earlier release sends the reason alone, which may contain a NUL.
-    return new AgentFailedError(address, text);
-  }
+  const cause = reviveError(JSON.parse(text.slice(at + 1)) as ErrorDetails);
+  return new AgentFailedError(address, text.slice(0, at), { cause });
 }

@@ -13,14 +13,14 @@ export interface AbortRequest {
   readonly verb: "abort";
   readonly sequence: number;
   readonly createdMs: number;
-  /** If the ask's turn has begun, it is not aborted. A node of release 0.3.0 ignores this. */
+  /** If the ask's turn has begun, it is not aborted. */
   readonly sparesTurn?: boolean;
 }
 
 /** Restart the agents [from, to). Copies of the stored states that it deletes or replaces are kept under `resetId`. */
 export type RestartRequest = IndexRange & {
   readonly resetId: string;
-} & ( // Separate verbs: a node of an older release must reject these, not ignore an option and reset.
+} & (
     | { readonly verb: "restart" | "restart-keeping-state" }
     | { readonly verb: "undo-restart"; readonly restore: string }
   );
@@ -101,8 +101,8 @@ export interface SyncIndexRequest {
   readonly kind: string;
   readonly sector: number;
   readonly waitMs: number;
-  /** The fields that the query needs. Absent from a node of 0.3.0 or earlier. */
-  readonly fields?: readonly string[];
+  /** The fields that the query needs. */
+  readonly fields: readonly string[];
 }
 
 /** The reply to it. */
@@ -141,8 +141,6 @@ export interface WatchRequest {
   /** With the encodings of each one's call and origin. */
   readonly added: readonly (readonly [id: number, call: Uint8Array, origin: Uint8Array])[];
   readonly removed: readonly number[];
-  /** The hub can apply APPEND edits, which one of release 0.3.0 cannot. */
-  readonly readsAppends?: boolean;
 }
 
 /** Tells a sector's worker which watched queries have come and gone at a hub, and asks which entries have changed. */
@@ -183,8 +181,8 @@ export interface DeathWatchRequest {
   readonly verb: "watch" | "unwatch";
   readonly watcher: number;
   readonly watched: number;
-  /** Identifies the watch in its signals. Absent from a node of 0.6.0 or earlier. */
-  readonly watchId?: number;
+  /** Identifies the watch in its signals. */
+  readonly watchId: number;
 }
 
 /** A control request that the named agents' host answers. */

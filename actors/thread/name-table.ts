@@ -81,60 +81,6 @@ export class NameTable {
     return JSON.parse(this.#bytes.toString("utf8", this.#outlineAt, end) || "[]");
   }
 
-  /** Whether a node of version 0.1.0 has joined, which cannot read the header of a call. */
-  get hasOldPeers(): boolean {
-    return this.#words[this.#words.length - 1] === 1;
-  }
-
-  /** False while a node of version 0.2.0 or earlier has joined, which could not take over a patched record. */
-  get peersReadPatches(): boolean {
-    const protocol = this.#words[this.#words.length - 1];
-    return protocol === 0 || protocol > 2;
-  }
-
-  /** False while a node of version 0.3.0 or earlier has joined, which knows no stored arguments or large results of `all`. */
-  get peersTakeLargeValues(): boolean {
-    const protocol = this.#words[this.#words.length - 1];
-    return protocol === 0 || protocol > 3;
-  }
-
-  /** The same for watched queries, which came with the same release. */
-  get peersWatchQueries(): boolean {
-    return this.peersTakeLargeValues;
-  }
-
-  /** The same for an abort that spares a turn which has begun. */
-  get peersWithdrawAsks(): boolean {
-    return this.peersTakeLargeValues;
-  }
-
-  /** False while a node of version 0.4.0 or earlier has joined, which cannot route around a name or freeze one. */
-  get peersAvoidNames(): boolean {
-    const protocol = this.#words[this.#words.length - 1];
-    return protocol === 0 || protocol > 4;
-  }
-
-  /** The same for a CONFLICT in the result of `all`, which such a node reports as a crash. */
-  get peersGatherConflicts(): boolean {
-    return this.peersAvoidNames;
-  }
-
-  /** The same for a run's signals, which such a node would lose if it took over the run. */
-  get peersKeepSignals(): boolean {
-    return this.peersAvoidNames;
-  }
-
-  /** False while a node of version 0.5.0 or earlier has joined, which cannot read a record with the results of calls. */
-  get peersReadRecentResults(): boolean {
-    const protocol = this.#words[this.#words.length - 1];
-    return protocol === 0 || protocol > 5;
-  }
-
-  /** Sets the lowest `protocol` among the nodes. It is the last word, and 0 without nodes. */
-  setPeerProtocol(protocol: number): void {
-    this.#words[this.#words.length - 1] = protocol;
-  }
-
   /** Every worker publishes the same outline. Throws MESH_KINDS_MODULE if it is too large. */
   publish(outline: readonly KindOutline[]): void {
     const text = Buffer.from(JSON.stringify(outline));

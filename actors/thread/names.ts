@@ -63,10 +63,7 @@ export function hashRange(sector: number, sectors: number, count = 1): [from: nu
   return [Math.ceil((sector * HASHES) / sectors), Math.ceil(((sector + count) * HASHES) / sectors)];
 }
 
-/**
- * The verb of a call that says who made it: `[name, HEADER_VERB, header, action, ...args]`. It is text because version
- * 0.1.0 ignores an unknown number, but keeps the call of an unknown action as a dead letter.
- */
+/** The verb of a call that says who made it: `[name, HEADER_VERB, header, action, ...args]`. Journals store it. */
 export const HEADER_VERB = "\0";
 /** The verb of a message that calls no action: `[name, MESSAGE_VERB, message]`. */
 export const MESSAGE_VERB = 7;

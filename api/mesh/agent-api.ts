@@ -332,9 +332,3 @@ export interface AdapterService {
   /** Called when the mesh has stopped. */
   close?(): void | Promise<void>;
 }
-
-/** @deprecated Use {@link AdapterService}. */
-export type AgentDesk = AdapterService;
-
-/** @deprecated Use {@link AdapterServiceHost}. */
-export type DeskHost = AdapterServiceHost;

@@ -260,13 +260,13 @@ export interface SharedConfig {
   readonly passing: string | null;
   /** Targets that traffic is routed around. */
   readonly avoided: readonly AvoidedRoute[];
-  /** Avoided named agents. They are listed separately, because version 0.4.0 cannot apply a name in `avoided`. */
+  /** Named agents that traffic is routed around; absent before the first. */
   readonly avoidedNames?: readonly AvoidedRoute[];
   /** Parts that are isolated for a threat, enforced by the node that runs their sector. */
   readonly isolated: readonly IsolatedPart[];
   /** Parts that are frozen separately from the whole mesh, enforced by the node that runs their sector. */
   readonly paused: readonly PausedPart[];
-  /** Sectors whose occupied places differ from the initial topology; absent in records of earlier versions. */
+  /** Sectors whose occupied places differ from the initial topology; none if absent. */
   readonly seats?: readonly SectorPopulation[];
   /** See {@link Nodes.changes}. */
   readonly changes: readonly unknown[];
@@ -282,11 +282,11 @@ export interface SharedConfig {
   readonly backups?: BackupRecord;
   /** By name: see {@link Nodes.rewriteBudgets}. */
   readonly budgets?: Readonly<Record<string, unknown>>;
-  /** By node: the kinds that it can run. Nodes of version 0.1.0 write none. */
+  /** By node: the kinds that it can run. Absent without named agents. */
   readonly code?: Readonly<Record<string, NodeCode>>;
   /** The node that is responsible for each journal copy on the server, by the copy's name; absent before the first. */
   readonly journals?: Readonly<Record<string, JournalKeeper>>;
-  /** The latest journal copies whose dead letters went to a successor node. A successor of version 0.4.0 takes none. */
+  /** The latest journal copies whose dead letters went to a successor node. */
   readonly movedLetters?: readonly string[];
   /** By `store.node`, oldest first: the key of the node that serves the inbox items that were opened under that name. */
   readonly inboxes?: readonly (readonly [storeNode: string, key: string])[];
@@ -320,8 +320,6 @@ export interface JournalKeeper {
   readonly incarnation: string;
   /** This node took the journal over from a lost node, instead of having written it. */
   readonly isHeir: boolean;
-  /** The writer deletes the dead letters that a successor has taken. Releases up to 0.4.0 do not. */
-  readonly dropsMovedLetters?: boolean;
 }
 
 export const INITIAL_CONFIG: SharedConfig = Object.freeze({
@@ -402,6 +400,3 @@ export interface JoinedNode extends Pick<Nodes, "status" | "hostOf"> {
 
 /** Rejects with MESH_RESTORE_FAILED if a role or module has restored none of these agents, which had stored states. */
 export type RestoreCheck = (agents: readonly number[]) => Promise<void>;
-
-/** @deprecated Use {@link FrameTransport}. */
-export type FrameWay = FrameTransport;

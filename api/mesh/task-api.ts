@@ -90,10 +90,9 @@ export interface FinishedTasks {
 export interface ToldTasks {
   readonly open: readonly OpenTask[];
   readonly finished: readonly FinishedTasks[];
-  /** Absent from a node of release 0.4.0 or earlier, which has no queue. */
+  /** Only in what other nodes receive. */
   readonly counts?: TaskCounts | undefined;
-  /** Also absent from such a node. */
-  readonly paused?: readonly TaskRefusal[] | undefined;
+  readonly paused: readonly TaskRefusal[];
 }
 
 /** The queue of tasks, as `status` shows it. */

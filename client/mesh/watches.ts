@@ -1,17 +1,11 @@
-import { MeshError } from "../../api/actor/errors.ts";
 import type { Watch, WatchOptions } from "../../api/named/watches.ts";
-import type { AnswerFrame, ClientWelcome } from "../../api/protocol/client-frames.ts";
+import type { AnswerFrame } from "../../api/protocol/client-frames.ts";
 import type { Edit } from "../../api/protocol/edits.ts";
 import { retryDelayMs } from "../reconnector.ts";
 import { callFields, type Target } from "./call.ts";
 import { LiveValue } from "./live-value.ts";
 import type { Requests } from "./requests.ts";
 import { receivedError, receivedValue, valueText } from "./values.ts";
-
-/** An older server would close the connection at a frame that it does not know. */
-function needsNewerServer(method: string): never {
-  throw new MeshError("MESH_UNSUPPORTED", `${method} needs a newer mesh-30k on the server`);
-}
 
 /** The watches of one client, over all connections. */
 export class ClientWatches {
@@ -33,16 +27,22 @@ export class ClientWatches {
     options: WatchOptions,
   ): Promise<Watch> {
     const fields = callFields(target, action, args);
-    return this.#watch(target, `${action} of ${target.name}`, options, (id, { maxWatches }) =>
-      maxWatches ? `["watch",${id},${fields},true]` : needsNewerServer("watch"),
+    return this.#watch(
+      target,
+      `${action} of ${target.name}`,
+      options,
+      (id) => `["watch",${id},${fields},true]`,
     );
   }
 
   /** See `WatchAccess.watchFind`. The target's options are those of the query. */
   find(target: Target, where: unknown, options: WatchOptions): Promise<Watch> {
     const fields = `${JSON.stringify(target.kind)},${valueText(where ?? null, "where")},${target.options}`;
-    return this.#watch(target, `the query of ${target.kind}`, options, (id, { watchesQueries }) =>
-      watchesQueries ? `["watch-find",${id},${fields}]` : needsNewerServer("watchFind"),
+    return this.#watch(
+      target,
+      `the query of ${target.kind}`,
+      options,
+      (id) => `["watch-find",${id},${fields}]`,
     );
   }
 
@@ -50,7 +50,7 @@ export class ClientWatches {
     { name, timeoutMs }: Target,
     what: string,
     options: WatchOptions,
-    frameOf: (id: number, welcome: ClientWelcome) => string,
+    frameOf: (id: number) => string,
   ): Promise<Watch> {
     const requests = this.#requests;
     const { connection } = requests;
@@ -70,7 +70,7 @@ export class ClientWatches {
       this.#onResumed(live);
     };
     const id = requests.add({
-      frame: (id) => frameOf(id, connection.welcome as ClientWelcome),
+      frame: frameOf,
       receive,
       fail: (error) => live.end(error, Object(error).code !== "MESH_CLOSED"),
     });

@@ -39,7 +39,6 @@ import {
   type OperationHead,
   OperationTally,
 } from "../reports/operation-report.ts";
-import { codeOf } from "../terminal/exit.ts";
 import { DAY_MS, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 import { DISTANT_MS, delayOf, runOrSchedule } from "./distant-operation.ts";
@@ -280,11 +279,7 @@ async function operate(session: MeshSession, args: Given, head: OperationHead): 
     );
   const mayReturn = session.onLater !== undefined && isSingle && delayOf(args.at) > DISTANT_MS;
   if (args.id !== undefined || !mayReturn) return run(args.id);
-  return run(`${head.command}-${randomBytes(4).toString("hex")}`).catch((error) => {
-    // Ids are refused during a rolling upgrade, before anything is sent. The prompt then waits.
-    if (codeOf(error) !== "MESH_UNSUPPORTED") throw error;
-    return run(undefined);
-  });
+  return run(`${head.command}-${randomBytes(4).toString("hex")}`);
 }
 
 /** Runs an operation `count` times in sequence. The caller can cancel between or during runs. */

@@ -42,9 +42,6 @@ export class ControlClient implements MeshConnection {
   /** Set by the greeting, before `connect` hands the client out. */
   size!: Size;
   pid!: number;
-  #sendsAlerts = false;
-  #sendsNotices = false;
-  #sendsLater = false;
   /** The final results of calls that have returned early, by their ids. */
   readonly #later = new Map<number, Deferred<unknown>>();
   #onNotice: ((line: string) => void) | undefined;
@@ -70,16 +67,16 @@ export class ControlClient implements MeshConnection {
     this.#send({ as: { face, ...(role !== undefined && { role }) } });
   }
 
-  /** Passes the mesh's alerts to `listener` from now on. A mesh of version 0.6.0 or earlier sends none. */
+  /** Passes the mesh's alerts to `listener` from now on. */
   followAlerts(listener: (alert: Alert) => void): void {
     this.#onAlert = listener;
-    if (this.#sendsAlerts) this.#send({ alerts: true });
+    this.#send({ alerts: true });
   }
 
-  /** Passes a line for each incident to `listener` from now on. A mesh of version 0.8.0 or earlier sends none. */
+  /** Passes a line for each incident to `listener` from now on. */
   followNotices(listener: (line: string) => void): void {
     this.#onNotice = listener;
-    if (this.#sendsNotices) this.#send({ notices: true });
+    this.#send({ notices: true });
   }
 
   get gone(): AbortSignal {
@@ -117,7 +114,7 @@ export class ControlClient implements MeshConnection {
         ...(onProgress && { progress: true }),
         ...(order && { order }),
         ...(streams && { streams: true }),
-        ...(onLater && this.#sendsLater && { later: true }),
+        ...(onLater && { later: true }),
       };
       this.#send({ id, command, arguments: args, ...more });
     });
@@ -172,9 +169,6 @@ export class ControlClient implements MeshConnection {
       const { protocol, version, size, pid } = response.hello;
       this.size = size;
       this.pid = pid;
-      this.#sendsAlerts = response.hello.sendsAlerts === true;
-      this.#sendsNotices = response.hello.sendsNotices === true;
-      this.#sendsLater = response.hello.sendsLater === true;
       const message =
         `the mesh is version ${version} and uses a different control protocol ` +
         `(${protocol}, expected ${PROTOCOL})`;

@@ -64,9 +64,6 @@ export function serveConnection(
       version: packageVersion(),
       pid: process.pid,
       size,
-      sendsAlerts: true,
-      sendsNotices: true,
-      sendsLater: true,
     },
   });
 

@@ -2,7 +2,7 @@
  * The control socket protocol: one JSON document per line, in both directions. An app that has yet to load its console
  * sends a space at once, and the rest of its first line later.
  *
- *   server  {"hello":{"protocol":3,"version":"0.1.0","pid":4711,"size":{…}}}
+ *   server  {"hello":{"protocol":3,"version":"…","pid":4711,"size":{…}}}
  *   client  {"id":1,"command":"status","arguments":{}}
  *   server  {"id":1,"data":{…}}                          or {"id":1,"error":{"code":"…","message":"…"}}
  *   client  {"id":3,"command":"cascade","arguments":{…},"progress":true}
@@ -16,16 +16,16 @@
  *   server  {"id":5,"output":"…"}                        or {"id":5,"input":true}, zero or more times
  *   client  {"reply":5}                                  for input with "bytes" in base64, until there are none left
  *
- *   client  {"id":6,"command":"cascade","arguments":{…},"later":true}   only if the greeting has "sendsLater":true
+ *   client  {"id":6,"command":"cascade","arguments":{…},"later":true}
  *   server  {"id":6,"data":{…},"later":"…"}              a return before a long wait, with the work's title
  *   server  {"id":6,"data":{…}}                          its final result or error; "cancel" has no effect by then
  *
  *   client  {"as":{"face":"mcp","role":"observe"}}       lowers the role of this connection
  *
- *   client  {"alerts":true}                              only if the greeting has "sendsAlerts":true
+ *   client  {"alerts":true}
  *   server  {"alert":{…}}                                for each alert from then on
  *
- *   client  {"notices":true}                             only if the greeting has "sendsNotices":true
+ *   client  {"notices":true}
  *   server  {"notice":"…"}                               a line for each incident from then on, rate-limited
  *
  * An unparsable request gets an error with a null id. A client can do nothing beyond what the commands offer.
@@ -52,12 +52,6 @@ export interface Hello {
   readonly version: string;
   readonly pid: number;
   readonly size: Size;
-  /** Absent in version 0.6.0 and earlier. */
-  readonly sendsAlerts?: true;
-  /** Absent in version 0.8.0 and earlier. */
-  readonly sendsNotices?: true;
-  /** Absent in version 0.9.0 and earlier. */
-  readonly sendsLater?: true;
 }
 
 /** A line from the client. */

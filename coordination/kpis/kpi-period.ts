@@ -93,7 +93,7 @@ export interface RecoveryTimes {
 
 /** A period's counters as JSON. */
 export interface KpiPeriodJson {
-  /** In the order of `COUNTS`; an older node sends fewer. */
+  /** In the order of `COUNTS`; a stored period may have fewer. */
   readonly counts: readonly number[];
   readonly availability: readonly [measuredMs: number, availableMs: number];
   readonly errors: HistogramJson | null;

@@ -319,11 +319,3 @@ export class KpiStats {
 function withoutVersion({ version, ...kpis }: OperationKpis & { version: number }): OperationKpis {
   return kpis;
 }
-
-/** @deprecated Use {@link KpiStats}. */
-export const KpiBook: typeof KpiStats = KpiStats;
-/** @deprecated Use {@link KpiStats}. */
-export type KpiBook = KpiStats;
-
-/** @deprecated Use {@link KpiStatsOptions}. */
-export type KpiBookOptions = KpiStatsOptions;

@@ -21,8 +21,6 @@ export const OFFLINE = 5;
 export const QUARANTINED = 6;
 /** No agent: an unfilled slot reserved for growth, or one whose agent was removed. */
 export const VACANT_SLOT = 7;
-/** @deprecated Use {@link VACANT_SLOT}. */
-export const VACANT_SEAT: 7 = VACANT_SLOT;
 
 /** Code of an agent's state, 0–7. */
 export type AgentStateCode =

@@ -24,7 +24,6 @@ function network() {
       name: "0",
       nodes: { tellOthers, onTold: (name, listener) => void own.set(name, listener) },
       maxLimit: 100,
-      defaultTarget: SMALL,
       clock: { nowMs: () => Date.now() },
       later: systemLater,
       log: { debug() {}, info() {}, warn, error() {} },
@@ -78,17 +77,6 @@ test("a node that joins during a pause observes it too, and nothing is sent once
   expect([late.started, late.service.longPauses()]).toEqual([[], []]);
   await vi.advanceTimersByTimeAsync(9000);
   expect([late.started, told.length, vi.getTimerCount()]).toEqual([["a"], 5, 0]);
-});
-
-test("the pause of the default model is shared with nodes of release 0.4.0", async () => {
-  const { join, told } = network();
-  await join().meetQuota(SMALL, 500);
-  expect(told).toContainEqual(["0", 500]);
-  const node = join();
-  node.hear.get("0")(2000);
-  for (const target of [SMALL, LARGE]) void node.take(target.model, target);
-  await vi.advanceTimersByTimeAsync(1999);
-  expect(node.started).toEqual(["large"]);
 });
 
 /** Like llama.cpp, it works in batches of four, and fails a whole batch that `fits` denies. */

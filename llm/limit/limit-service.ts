@@ -22,8 +22,6 @@ export interface LimitHost extends Omit<ModelLimitsPorts, "onPauseChange"> {
   readonly nodes: Pick<Nodes, "tellOthers" | "onTold"> | undefined;
   /** The most requests in flight to one model. */
   readonly maxLimit: number;
-  /** The model of the option `llm`. Release 0.4.0 shares one pause without a model, which is taken as this one's. */
-  readonly defaultTarget?: ModelTarget | undefined;
 }
 
 /** Nodes send the remaining time, because their clocks differ. 0 ends the pause. */
@@ -38,7 +36,7 @@ const AGAIN_MS = 1_000;
 
 /** Opens the limits of one agent module. */
 export function attendLimits(host: LimitHost): LimitService {
-  const { name, nodes, defaultTarget, later } = host;
+  const { name, nodes, later } = host;
   const topic = `${name} model pause`;
   const limits = new ModelLimits(host.maxLimit, { ...host, onPauseChange: broadcast });
   /** By model, the function that cancels the next broadcast of a pause that began on this node. */
@@ -52,8 +50,6 @@ export function attendLimits(host: LimitHost): LimitService {
     repeats.get(key)?.();
     repeats.delete(key);
     if (leftMs === 0) return;
-    if (defaultTarget !== undefined && key === targetKey(defaultTarget))
-      nodes.tellOthers(name, leftMs);
     const repeat = (): void => {
       repeats.delete(key);
       if (limits.queueOf(target).pause !== undefined) broadcast(target);
@@ -67,10 +63,6 @@ export function attendLimits(host: LimitHost): LimitService {
     if (leftMs > 0) limits.queueOf(target).pauseFor(leftMs, why);
     else limits.queueOf(target).resume();
   });
-  if (defaultTarget !== undefined)
-    nodes?.onTold(name, (leftMs) =>
-      limits.queueOf(defaultTarget).pauseFor(Number(leftMs), "another node was refused"),
-    );
 
   return {
     call: async (request) => limits.serve(request as LimitRequest),

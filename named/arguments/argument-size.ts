@@ -1,7 +1,7 @@
 /** Decides whether a call's arguments travel in its message or through the store. */
 
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { MeshError, PayloadTooLargeError } from "../../api/actor/errors.ts";
+import { MeshError } from "../../api/actor/errors.ts";
 import { actionOf, agentOf, argumentsOf, type Call } from "../../api/named/call.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { callOf, fieldsOf, headerOf, withoutHeader } from "../calls/call-header.ts";
@@ -25,14 +25,8 @@ export function fitsInto({ codec }: EncodingThread, value: unknown, maxBytes: nu
 }
 
 /** The encoding of arguments for the store. Throws MESH_PAYLOAD_TOO_LARGE. */
-export function encodeArguments(
-  { codec, plan, view }: EncodingThread,
-  args: readonly unknown[],
-): Uint8Array {
+export function encodeArguments({ codec }: EncodingThread, args: readonly unknown[]): Uint8Array {
   const length = codec.encodeKeyed(args, "arguments");
-  // A node of an earlier release does not load stored arguments, and would run the action without any.
-  if (view.names?.peersTakeLargeValues === false)
-    throw new PayloadTooLargeError(length, plan.maxPayloadBytes);
   if (length <= MAX_STATE_BYTES + ENVELOPE_BYTES)
     return new Uint8Array(codec.bytes.subarray(0, length));
   const text = `the arguments are ${length} bytes, at most ${MAX_STATE_BYTES}; send them in several calls`;

@@ -3,7 +3,7 @@
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { ResultPartRequest } from "../../actors/thread/control-requests.ts";
-import { MeshError, PayloadTooLargeError } from "../../api/actor/errors.ts";
+import { MeshError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { EventPlace, LargeReply } from "../../api/named/call.ts";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
@@ -89,22 +89,17 @@ export class LargeResults {
 
   /** A reply that fits a message: `reply` itself, or a {@link LargeReply}. Throws MESH_PAYLOAD_TOO_LARGE and MESH_BUSY. */
   fit(reply: unknown, place: EventPlace | undefined): unknown {
-    const { codec, plan, view } = this.#thread;
+    const { codec, plan } = this.#thread;
     const length = codec.encode(reply, "answer");
     if (length <= plan.maxPayloadBytes) return reply;
-    // A caller on a node of an earlier release could not fetch it.
-    if (view.names?.peersReadPatches === false)
-      throw new PayloadTooLargeError(length, plan.maxPayloadBytes);
     return { ...this.keep(encodeResult(this.#thread, reply)), ...place };
   }
 
   /** Like {@link fit}, for one agent's result in `all`: see {@link largeOutcomeOf}. */
   fitOutcome(result: unknown): unknown {
-    const { codec, plan, view } = this.#thread;
+    const { codec, plan } = this.#thread;
     const length = codec.encode(result, "answer");
     if (length <= plan.maxPayloadBytes) return result;
-    if (view.names?.peersTakeLargeValues === false)
-      throw new PayloadTooLargeError(length, plan.maxPayloadBytes);
     return { [LARGE_OUTCOME]: this.keep(encodeResult(this.#thread, result)) };
   }
 

@@ -18,7 +18,7 @@ export const Verb = {
   LOAD: 5,
   /**
    * `listedMs, action, ...args`: an operation for the agents that had their rows at `listedMs[sector]`. Its `CallHeader`
-   * follows the last sector's time, where nodes of earlier releases ignore it.
+   * follows the last sector's time.
    */
   LISTED: 6,
   /** `message`: a message for a joined agent that is no call of an action. */

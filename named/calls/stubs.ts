@@ -1,6 +1,5 @@
 /** The handles that `get` returns. */
 
-import type { NameTable } from "../../actors/thread/name-table.ts";
 import { checkKey, hashOf, hashPrefix, sectorOfHash } from "../../actors/thread/names.ts";
 import type { AskOptions } from "../../api/actor/context.ts";
 import {
@@ -21,7 +20,6 @@ import { declareTuple } from "../../mailbox/values/small-writer.ts";
 import {
   type CallHeader,
   callOf,
-  fieldsOf,
   withCreate,
   withKey,
   withoutHeader,
@@ -224,11 +222,9 @@ export class Stubs {
   readonly #kinds = new Map<string, StubKind>();
   readonly #outline: readonly KindOutline[];
   readonly #topology: Topology;
-  readonly #table: NameTable;
 
-  constructor(outline: readonly KindOutline[], topology: Topology, table: NameTable) {
+  constructor(outline: readonly KindOutline[], topology: Topology) {
     this.#outline = outline;
-    this.#table = table;
     this.#topology = topology;
     for (const kind of outline) {
       const prefix = `${kind.name}:`;
@@ -263,10 +259,7 @@ export class Stubs {
         once,
         "none: a device or service stores no results; after MESH_CALL_UNCERTAIN, check its state before you retry",
       );
-    // Nodes of release 0.1.0 do not understand headers, so omit the caller's address while such a node is in the mesh.
-    const isPlain =
-      origin !== undefined && this.#table.hasOldPeers && fieldsOf(origin).address !== undefined;
-    let header = once !== undefined ? withKey(origin, once) : isPlain ? undefined : origin;
+    let header = once !== undefined ? withKey(origin, once) : origin;
     if (options !== undefined && "user" in options) header = withUser(header, options.user);
     if (options?.create !== undefined) header = withCreate(header, options.create);
     return new found.Handle(caller, found.prefix + key, target, settings, header);

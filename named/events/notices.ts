@@ -90,7 +90,7 @@ export type Notice =
       readonly position: number;
       readonly subscribers: number;
       readonly serial?: number;
-      /** A subscription that another hub has just taken. A hub of version 0.4.0 would fail on a new type of notice. */
+      /** A subscription that another hub has just taken. */
       readonly movedId?: string;
     }
   | { readonly type: "destroyed" };

@@ -201,10 +201,9 @@ class TicketedCall {
   /** Returns false, and changes nothing, if the result needs a row. */
   #storeInRecord(value: unknown, recent: readonly RecentResult[], atMs: number): boolean {
     const transaction = this.#transaction;
-    const { codec, thread } = this.#parts;
+    const { codec } = this.#parts;
     // A run or a destroyed agent may commit rows in place of its record's contents.
     if (this.#isOneWay || transaction.run !== undefined || transaction.isDestroying) return false;
-    if (thread.view.names?.peersReadRecentResults === false) return false;
     const sentMs = this.#expiryDateMs();
     const entries = keptBeside(recent, this.#ticket, sentMs);
     if (entries === undefined) return false;

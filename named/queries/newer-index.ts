@@ -7,7 +7,7 @@ import type { WorkerParts } from "../worker-parts.ts";
 /** Whether the query has to wait while the sector moves to a node whose index has the query's fields. */
 export async function needsNewerIndex(
   parts: Pick<WorkerParts, "thread" | "catalog" | "callMain">,
-  { kind, sector, fields = [] }: SyncIndexRequest,
+  { kind, sector, fields }: SyncIndexRequest,
 ): Promise<boolean> {
   const known = parts.catalog.find(kind)?.outline.index;
   const missing = fields.filter((field) => known?.includes(field) !== true);

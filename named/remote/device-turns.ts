@@ -562,12 +562,9 @@ export class DeviceTurns implements TimerTarget {
     const call = action === undefined ? [name, Verb.MESSAGE, payload] : [name, action, ...args];
     reportConflict(this.#thread, cell, name, call, error);
     if (frameKind(type) === FrameKind.TELL) return error;
-    const { view, plan } = this.#thread;
-    const isAsked = frameKind(type) === FrameKind.ASK;
-    if (!isCalled || (!isAsked && view.names?.peersGatherConflicts !== false))
+    if (!isCalled || frameKind(type) !== FrameKind.ASK)
       return new ReportedConflict(error.data as ConflictDetail);
-    const reply = errorReply(error, plan.maxPayloadBytes);
-    return isAsked ? ready(reply) : new RefusalError(error.code, error.message, undefined, reply);
+    return ready(errorReply(error, this.#thread.plan.maxPayloadBytes));
   }
 
   #success(wait: Wait, value: unknown): unknown {

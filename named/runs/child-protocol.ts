@@ -7,7 +7,7 @@
  *   child → parent   RESUME with `isChildNotice`  one-way, when a child that has been suspended ends
  *
  * Before it answers `none`, the child's agent takes the copies of the call out of its mailbox, and answers them with
- * `none` too, so the child cannot begin afterwards. A node of release 0.3.0 answers both requests with undefined.
+ * `none` too, so the child cannot begin afterwards.
  */
 import { actionOf, argumentsOf, type Call } from "../../api/named/call.ts";
 import {

@@ -195,9 +195,8 @@ export class Children {
   }
 
   /**
-   * Asks for a child's status, or cancels the child, retrying until its agent answers. Resolves with a status, with the
-   * child's own reply, or with undefined from a node of an earlier release. If `timeoutMs` passes without an answer,
-   * resolves with `NO_CHILD`.
+   * Asks for a child's status, or cancels the child, retrying until its agent answers. Resolves with a status, or with
+   * the child's own reply. If `timeoutMs` passes without an answer, resolves with `NO_CHILD`.
    */
   async request(entry: Entry, cancels: boolean, timeoutMs?: number): Promise<unknown> {
     const child = entry.child as ChildRef;

@@ -52,10 +52,9 @@ export function writeSchedule(
   parts: TableParts,
   transaction: Transaction,
   table: ScheduleTable,
-  mayUseRows: boolean,
 ): Uint8Array {
   const before = transaction.activation.longSchedule?.calls;
-  const isLong = mayUseRows && sizeOfSchedule(table) > (before === undefined ? SHORT_BYTES : 0);
+  const isLong = sizeOfSchedule(table) > (before === undefined ? SHORT_BYTES : 0);
   const { calls, ...rest } = table;
   transaction.isScheduleLong = isLong;
   if (isLong || before !== undefined) {

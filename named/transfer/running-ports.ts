@@ -189,7 +189,7 @@ export function runningTransfer(parts: RunningTransferParts): RunningTransfer {
 
   async function importUnchanged(lines: readonly string[]): Promise<readonly string[]> {
     const skipped: string[] = [];
-    // No agent has this revision, so one that is not as new is refused, also by a node of release 0.5.0.
+    // No agent has this revision, so one that is not as new is refused.
     const write: TransferPorts["write"] = (agent, pages) =>
       ports.write({ ...agent, revision: -1 }, pages, "restore").catch((error) => {
         if (Object(error).code !== "MESH_IMPORT") throw error;

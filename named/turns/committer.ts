@@ -241,11 +241,7 @@ export class Committer implements SnapshotListener {
     const { activation, newSchedule } = transaction;
     if (newSchedule === undefined) return activation.scheduleBytes;
     checkSize(activation.name, "schedule", sizeOfSchedule(newSchedule));
-    return writeSchedule(this.#parts, transaction, newSchedule, this.#mayUseNewFormats);
-  }
-
-  get #mayUseNewFormats(): boolean {
-    return this.#thread.view.names?.peersReadPatches !== false;
+    return writeSchedule(this.#parts, transaction, newSchedule);
   }
 
   /**
@@ -302,7 +298,7 @@ export class Committer implements SnapshotListener {
     const results = transaction.recentResults ?? resultsIn(before);
     const otherBytes = schedule.length + (rows?.length ?? 0) + (results?.length ?? 0);
     const room = this.#maxSnapshotBytes - MAX_HEAD_BYTES - otherBytes;
-    const patches = this.#mayUseNewFormats ? tracked?.patched(stateChange, room) : undefined;
+    const patches = tracked?.patched(stateChange, room);
     const state = patches ?? tracked?.whole(stateChange) ?? before.subarray(stateAt(before));
     checkSize(name, "state", state.length);
     transaction.tracked = tracked;

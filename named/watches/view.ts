@@ -5,7 +5,7 @@ import { isConflict } from "../../api/actor/result.ts";
 import { UnsupportedValueError } from "../../api/actor/unsupported-value.ts";
 import { ConflictError } from "../../api/named/conflict-error.ts";
 import type { CallOrigin } from "../../api/named/kind-context.ts";
-import { type Edit, EditType, withoutAppends } from "../../api/protocol/edits.ts";
+import { type Edit, EditType } from "../../api/protocol/edits.ts";
 import { diffValues } from "../../api/protocol/value-diff.ts";
 import { MAX_DEPTH } from "../../mailbox/values/max-depth.ts";
 import { errorReply } from "../calls/calls.ts";
@@ -69,12 +69,10 @@ export class WatchView {
   /** See {@link WatchContext.isVolatile}. A volatile read runs again at each request of the hub. */
   isVolatile = false;
   readonly #thread: NamedThread;
-  readonly #sendsAppends: boolean;
   #value: unknown = NO_VALUE;
   #error: string | undefined;
 
-  constructor(thread: NamedThread, id: number, sendsAppends: boolean) {
-    this.#sendsAppends = sendsAppends;
+  constructor(thread: NamedThread, id: number) {
     this.#thread = thread;
     this.id = id;
   }
@@ -110,8 +108,7 @@ export class WatchView {
 
   #editsTo(value: unknown): readonly Edit[] {
     if (this.#value === NO_VALUE) return [[EditType.SET, value]];
-    const edits = diffValues(this.#value, value);
-    return this.#sendsAppends ? edits : withoutAppends(edits, value);
+    return diffValues(this.#value, value);
   }
 
   /** A copy that no later read can change. It shares the frozen parts of the state, which makes the next diff cheap. */

@@ -73,8 +73,6 @@ class HubWatches {
   /** One of its reads has used `ctx.local`. */
   readsLocal = false;
   hasNewWatchers = false;
-  /** See {@link WatchRequest.readsAppends}. */
-  readsAppends = false;
 }
 
 /**
@@ -196,7 +194,6 @@ export class WatchHost {
     const watches = after === 0 ? new HubWatches() : hubs.get(hub);
     if (watches?.request !== after) return undefined;
     watches.request = id;
-    watches.readsAppends = request.readsAppends === true;
     watches.isUsed = true;
     watches.hasNewWatchers ||= added.length > 0;
     for (const each of removed) watches.watchers.delete(each);
@@ -273,8 +270,7 @@ export class WatchHost {
       // Also add the user if the plain key is taken: a read may use `ctx.caller` for one user and, after a commit, not
       // for the next.
       const key = ctx.isPersonal || watches.views.has(callKey) ? callKey + userKey : callKey;
-      const view =
-        earlier.get(key) ?? new WatchView(thread, ++watches.lastView, watches.readsAppends);
+      const view = earlier.get(key) ?? new WatchView(thread, ++watches.lastView);
       view.showsProgress = ctx.hasReadProgress;
       view.isVolatile = ctx.isVolatile;
       watches.views.set(key, view);

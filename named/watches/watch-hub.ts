@@ -64,11 +64,7 @@ export class WatchHub {
       throw new MeshError("MESH_UNDELIVERABLE", `${request.agent} cannot be read now: ${why}`);
     };
     const send = async (): Promise<unknown> =>
-      main.requests.ask(
-        target,
-        { verb: "watch-reads", hub: hubId(), readsAppends: true, ...request },
-        REQUEST_MS,
-      );
+      main.requests.ask(target, { verb: "watch-reads", hub: hubId(), ...request }, REQUEST_MS);
     const reply = ((await send().catch(({ message }) => silent(message))) ??
       silent()) as WatchReply;
     if (reply.status !== "changed" || reply.report instanceof Uint8Array) return reply;

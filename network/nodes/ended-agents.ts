@@ -1,10 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import {
-  isOver,
-  isUnrestored,
-  QUARANTINED,
-  STOPPED,
-} from "../../coordination/registry/agent-state.ts";
+import { isUnrestored, QUARANTINED, STOPPED } from "../../coordination/registry/agent-state.ts";
 import type { Registry } from "../../coordination/registry/registry.ts";
 import { namedRowsOf } from "../../coordination/topology/topology.ts";
 import type { EndedRows } from "./gateway/remote-rows.ts";
@@ -35,8 +30,6 @@ const NONE: Ended = { quarantined: [], stopped: [], finished: [], unrestored: []
 export interface EndedAgentsPorts extends NodeParts<"endpoint" | "leases"> {
   /** The keys of the other live nodes. */
   readonly nodes: () => readonly string[];
-  /** The epoch of the holder whose gossip of a sector's rows arrived last. */
-  readonly gossipedEpochOf: (sector: number) => number | undefined;
   /** Whether this node's code is known to restore states, so that a failed restore is the fault of the state. */
   readonly canRestore: () => boolean;
 }
@@ -84,27 +77,19 @@ export class EndedAgents {
    * it gracefully. Never rejects.
    */
   async fetch(sector: number, isHandover: boolean): Promise<Ended> {
-    const { endpoint, leases, nodes, gossipedEpochOf } = this.#ports;
+    const { endpoint, nodes } = this.#ports;
     const ask = async (node: string): Promise<void> => {
       const timeoutMs = isHandover ? HANDOVER_MS : TAKEOVER_MS;
       const report = await endpoint.rpc.ask(node, LATEST, [sector], timeoutMs);
       if (report) this.#learn(sector, report as Report);
     };
-    // A node that is gone or runs an older release has no report.
+    // A node that is gone has no report.
     await Promise.allSettled(nodes().map(ask));
-    const report = this.#reports.get(sector);
-    const gossipedEpoch = gossipedEpochOf(sector) ?? 0;
-    if (gossipedEpoch <= (report?.epoch ?? 0)) return report?.ended ?? NONE;
-    // The holder ran an older release, which only gossips its rows. At its own shutdown, they show the agents of the
-    // sectors that it still holds as stopped.
-    const gossiped = this.#read(sector);
-    const isReleased = isHandover && gossipedEpoch === leases.epochOf(sector) - 1;
-    const isBeforeShutdown = isReleased && this.#hasLiveAgent(sector);
-    return isBeforeShutdown ? gossiped : { ...gossiped, stopped: [], finished: [] };
+    return this.#reports.get(sector)?.ended ?? NONE;
   }
 
   #send(node: string, sector: number): void {
-    // The link retries for as long as the node lives, and a node of an older release rejects the request.
+    // The link retries for as long as the node lives.
     this.#ports.endpoint.rpc.ask(node, REPORT, [sector, this.#reports.get(sector)]).catch(() => {});
   }
 
@@ -112,12 +97,6 @@ export class EndedAgents {
     const { epoch = 0, serial = 0 } = this.#reports.get(sector) ?? {};
     if (report.epoch > epoch || (report.epoch === epoch && report.serial > serial))
       this.#reports.set(sector, report);
-  }
-
-  #hasLiveAgent(sector: number): boolean {
-    const { topology, registry } = this.#ports.endpoint;
-    const to = namedRowsOf(topology, sector).from;
-    return !registry.state.subarray(sector * topology.agentsPerSector, to).every(isOver);
   }
 
   #read(sector: number): Ended {

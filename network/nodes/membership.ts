@@ -28,14 +28,7 @@ import type { HandoverPhase } from "./gateway/sector-migration.ts";
 import { discoverNodes, refuseUntrusted } from "./leases/join-checks.ts";
 import type { LeaseChange } from "./leases/lease-change.ts";
 import type { AgendaSlot, LeaseRecord, LeaseWrite, NodeRecord } from "./leases/lease-records.ts";
-import {
-  agendaIndexOf,
-  CONFIG_KEY,
-  keyOf,
-  NODE_PROTOCOL,
-  nodeKey,
-  ORCHESTRATOR,
-} from "./leases/lease-records.ts";
+import { agendaIndexOf, CONFIG_KEY, keyOf, nodeKey, ORCHESTRATOR } from "./leases/lease-records.ts";
 import { SectorLeases } from "./leases/sector-leases.ts";
 import { SharedAgenda } from "./leases/shared-agenda.ts";
 import { beginMesh, type MeshStartPorts, shapeOf } from "./mesh-start.ts";
@@ -94,8 +87,6 @@ export interface MembershipPorts
   readonly onOutage?: (outage: NodeOutage | undefined) => void;
   /** Called when this node was declared dead, and continues under a new key. */
   readonly onRejoined?: (formerKey: string) => void;
-  /** Called regularly, with the lowest `protocol` among the live nodes. */
-  readonly onPeerProtocol?: (lowest: number) => void;
 }
 
 /** This process's membership in a multi-node mesh. */
@@ -175,7 +166,6 @@ export function membership(ports: MembershipPorts): JoinedNode {
   const endedAgents = new EndedAgents({
     ...parts,
     nodes: peerKeys,
-    gossipedEpochOf: (sector) => rows.receivedEpochOf(sector),
     canRestore: () => arrivingStates.hasPassed,
   });
   endpoint.rpc.linkBytes = () => bus.maxBytes;
@@ -496,8 +486,6 @@ export function membership(ports: MembershipPorts): JoinedNode {
   function openLink(): void {
     const alive = new Set<string>();
     const { nodes } = leases;
-    const lowest = Math.min(NODE_PROTOCOL, ...nodes.map(({ protocol = 1 }) => protocol));
-    ports.onPeerProtocol?.(lowest);
     for (const node of nodes) {
       if (node.name === name) continue;
       const key = keyOf({ node: node.name, incarnation: node.incarnation });

@@ -123,7 +123,6 @@ export class NodeLayer implements Nodes {
         named?.events.hub.onRejoined(formerKey);
         named?.watches.refresh();
       },
-      onPeerProtocol: (lowest: number) => named?.table.setPeerProtocol(lowest),
       onLoss: (subject: string, error: string) =>
         local.incidents.add({
           atMs: clock.nowMs(),

@@ -59,11 +59,6 @@ export class RegistryGossip {
     this.#published.clear();
   }
 
-  /** The epoch of the holder whose rows of a sector arrived last. */
-  receivedEpochOf(sector: number): number | undefined {
-    return this.#received.get(sector)?.epoch;
-  }
-
   /** Called about twice a second. */
   broadcast(nowMs: number): void {
     const { endpoint, leases } = this.#ports;
@@ -126,7 +121,7 @@ export class RegistryGossip {
       return;
     }
     this.#received.set(sector, { incarnation, epoch, number });
-    // The holder asks for this too, but not if it runs an older release or had no link to this node yet.
+    // The holder asks for this too, but not if it had no link to this node yet.
     if (last?.epoch !== epoch) endpoint.watches.renewHere([sector]);
   }
 }

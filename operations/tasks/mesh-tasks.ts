@@ -156,7 +156,7 @@ export function meshTasks(ports: TaskPorts): MeshTasks {
       return [...this.own().open, ...others].sort((a, b) => b.sinceMs - a.sinceMs);
     },
 
-    paused: () => [...ownPaused(), ...peers.tasks().flatMap(({ paused = [] }) => paused)],
+    paused: () => [...ownPaused(), ...peers.tasks().flatMap(({ paused }) => paused)],
 
     own(): ToldTasks {
       const nowMs = clock.nowMs();

@@ -1,5 +1,5 @@
 /**
- * The advisory lock that lets only one process write under a node's name. Every version of the program uses this key.
+ * The advisory lock that lets only one process write under a node's name.
  *
  * On a direct connection it is a session lock of the write connection. Behind a pooler, such a lock would stay with a
  * server session that other clients get next. There it is the lock of a transaction that a second connection keeps
@@ -26,11 +26,7 @@ const BEGIN = `
   SET LOCAL idle_in_transaction_session_timeout = ${EXPIRY_MS};
   SELECT set_config(name, '0', true) FROM pg_settings WHERE name = 'transaction_timeout'`;
 
-/** Version 0.1.0 takes a session lock behind a pooler too. If this is its session, the server would grant both. */
-const TRY_IN_TRANSACTION = `
-  SELECT CASE WHEN EXISTS (
-      SELECT 1 FROM ${LOCKS} AND pid = pg_backend_pid())
-    THEN false ELSE pg_try_advisory_xact_lock(${KEY}) END AS got`;
+const TRY_IN_TRANSACTION = `SELECT pg_try_advisory_xact_lock(${KEY}) AS got`;
 
 /** A lock that is held. */
 export interface NodeLock {

@@ -10,59 +10,34 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, onTestFinished, test, vi } from "vitest";
+import * as sqlite from "../databases/sqlite.ts";
 import { lockFolder } from "./directory-lock.ts";
-import { ownLockText } from "./lock-holder.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "mesh-lock-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-test("a lock that another process has created but not yet written its name to is respected", async () => {
-  const path = join(folder, "young");
-  const program = `const file = fs.openSync(process.argv[1], "wx");
-    console.log("made");
-    setTimeout(() => fs.writeSync(file, process.pid + "\\n"), 100);
-    process.stdin.resume();`;
-  const other = spawn(process.execPath, ["-e", program, path]);
-  try {
-    await once(other.stdout, "data");
-    expect(() => lockFolder(path)).toThrow(`is in use by process ${other.pid}`);
-  } finally {
-    other.kill();
-  }
-});
-
-test("a lock that stays empty, as after a power cut, is taken over", () => {
-  const path = join(folder, "empty");
-  writeFileSync(path, "");
+test.each([
+  ["empty", ""],
+  ["garbled", "\0\0\0\0"],
+  ["the id of a live process", `${process.ppid} \n`],
+])("a file that a crash has left does not lock: %s", (name, text) => {
+  const path = join(folder, name);
+  writeFileSync(path, text);
   const lock = lockFolder(path);
   expect(readFileSync(path, "utf8")).toContain(`${process.pid} `);
   lock.release();
 });
 
-function startTicksOf(pid) {
-  const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-  return stat.slice(stat.lastIndexOf(")") + 2).split(" ")[19];
-}
-
-test.runIf(process.platform === "linux").each([
-  ["garbled", () => "\0\0\0\0"],
-  ["the id of an unrelated process", () => `${process.ppid}\n`],
-  ["the id of a process that started at another time", () => `${process.ppid} 1\n`],
-  ["from an earlier boot", () => `${process.ppid} ${startTicksOf(process.ppid)} another-boot\n`],
-  ["the id of this process, which does not hold it", ownLockText],
-])("a stale lock is taken over: %s", (name, text) => {
-  const path = join(folder, name);
-  writeFileSync(path, text());
-  const lock = lockFolder(path);
-  expect(readFileSync(path, "utf8")).toBe(ownLockText());
-  lock.release();
-});
-
-test.runIf(process.platform === "linux")("the lock of a running 0.1.0 mesh is respected", () => {
-  const path = join(folder, "released");
-  writeFileSync(path, `${process.ppid} ${startTicksOf(process.ppid)}\n`);
-  expect(() => lockFolder(path)).toThrow(`is in use by process ${process.ppid}`);
+test("without SQLite the file is the lock, and the error names it", () => {
+  const spy = vi.spyOn(sqlite, "hasSqlite").mockReturnValue(false);
+  onTestFinished(() => spy.mockRestore());
+  const path = join(folder, "plain");
+  lockFolder(path).release();
+  writeFileSync(path, "");
+  expect(() => lockFolder(path)).toThrow(`delete ${path} if it has ended`);
+  rmSync(path);
+  lockFolder(path).release();
 });
 
 test("a lock of this process is not taken over by way of a symbolic link", () => {

@@ -5,8 +5,8 @@ import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import {
+  limitCompileCache,
   saveCompileCache,
-  tidyCompileCaches,
   useCompileCache,
 } from "../../platform/compile-cache.ts";
 import { checkNodeVersion } from "../../platform/node-version.ts";
@@ -20,7 +20,7 @@ export async function startMesh(given: MeshOptions): Promise<Mesh> {
   options?.signal?.throwIfAborted();
   checkNotBundled();
   checkNotInAgentModule();
-  tidyCompileCaches();
+  limitCompileCache();
   useCompileCache();
   // Imported lazily: agent modules load the package entry point in every worker and need none of this code.
   const { bootMesh } = await import("./boot-mesh.ts");

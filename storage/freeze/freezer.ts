@@ -333,20 +333,13 @@ export class Freezer {
         file,
         "no file: a partly frozen mesh keeps receiving messages, so a mesh cannot be started from that state",
       );
-    if (isName(this.#ports.thread.view, scope)) this.#checkName(scope);
+    if (isName(this.#ports.thread.view, scope)) this.#ports.checkName(scope);
     const startMs = this.#now();
     const { frozen, suspended } = await this.parts.pause(scope, startMs, timeoutMs);
     this.#ports.outsideActs.followParts();
     const result = { ...frozen, suspended, barrierMs: this.#now() - startMs };
     this.#ports.listeners.emit("frozen", frozen);
     return result;
-  }
-
-  #checkName(name: string): void {
-    this.#ports.checkName(name);
-    if (this.#ports.thread.view.names?.peersAvoidNames === true) return;
-    const text = `freeze: ${name} cannot be frozen while a node of version 0.4.0 or earlier runs; finish the upgrade first`;
-    throw new MeshError("MESH_UNSUPPORTED", text);
   }
 
   async #freezeAll(options: FreezeOptions, timeoutMs: number): Promise<FreezeResult> {

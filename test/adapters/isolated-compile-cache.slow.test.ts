@@ -47,7 +47,7 @@ const FILES = {
 
 test.each([
   ["the mesh's own cache", []],
-  ["the cache of a starter of 0.7.0", ["node_modules/.cache/node"]],
+  ["a cache in node_modules", ["node_modules/.cache/node"]],
   ["a cache next to its module", ["plugin/cache"]],
 ])("an isolated agent finds no private module in %s", async (_, args) => {
   const { directory, node } = projectWithCopy(FILES);

@@ -141,18 +141,3 @@ test("a device's conflict is treated the same", async () => {
   expect(await mesh.all("till", { at: "in 1s" }).timed()).toMatchObject(counts);
   expect(await logged()).toHaveLength(4);
 });
-
-test("while a node of 0.4.0 runs, all gets a conflict as its agent's own error, which that node can show", async () => {
-  const { mesh } = await start();
-  await mesh.join({ kind: "till", key: "front", actions: { vote: () => conflict(DETAIL) } });
-  mesh.named.table.setPeerProtocol(4);
-  for (const [kind, key] of [
-    ["voter", "no"],
-    ["till", "front"],
-  ]) {
-    const { outcomes, conflict: count } = await mesh.all(kind).vote();
-    expect(count).toBe(1);
-    expect(outcomes.get(key).error).toMatchObject(REJECTION);
-    expect(outcomes.get(key).error.message).toContain(`${kind}:${key}`);
-  }
-});

@@ -247,6 +247,29 @@ test("rows, index fields and finished steps move between nodes, and are in their
   expect(await sizes(copy, 51)).toEqual(Array(12).fill([51, 51]));
 }, 240_000);
 
+test("a large row is stored once, and the next node reads it after a takeover", async () => {
+  const [root, mesh] = [temporaryDirectory(), `mesh-${meshes++}`];
+  const start = (name) =>
+    createMesh({
+      kinds: new URL("../agents/table-kinds.mjs", import.meta.url),
+      workers: 1,
+      log: "silent",
+      maxActive: 200,
+      dataDir: join(root, name),
+      store: { url: postgres.url(), password: OWNER_PASSWORD, node: `${mesh}-${name}` },
+      nodes: { mesh, name },
+    });
+  await using one = await start("one");
+  await one.get("book", "large").fill(2, 400_000);
+  const { store } = one.named;
+  const isTrimmed = async () => (await store.loadBody("book:large", 1))?.length < 10_000;
+  await until("the body has lost its rows", isTrimmed, 60_000);
+  // Without another node there is no handover, so the next one starts from the journal's copy.
+  await one.stop();
+  await using two = await start("two");
+  expect(await two.get("book", "large").sizes()).toEqual([2, 2]);
+}, 240_000);
+
 describe("bank transfers", () => {
   /** Returns a function that starts a node of one mesh, always with the same data directory. */
   async function nodesOf(bank) {

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { defineKind, table } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
-import { hasRows, resultsIn } from "../../named/state/record.ts";
+import { hasRows } from "../../named/state/record.ts";
 
 const tally = defineKind({
   state: (key) => ({ sum: 0, lines: key === "large" ? Array(200).fill("a long line") : [] }),
@@ -38,7 +38,7 @@ const steps = fc.array(
     },
     { weight: 4, arbitrary: fc.tuple(fc.constant("resend"), client, fc.nat()) },
     { weight: 2, arbitrary: fc.tuple(fc.constantFrom("note", "remind", "grow")) },
-    { weight: 2, arbitrary: fc.tuple(fc.constantFrom("crash", "unload", "old peer", "new peers")) },
+    { weight: 2, arbitrary: fc.tuple(fc.constantFrom("crash", "unload")) },
   ),
   { minLength: 20, maxLength: 50 },
 );
@@ -75,8 +75,6 @@ test("no copy of a call runs again, and one that its client awaits gets the firs
           );
         } else if (step === "crash") await mesh.crash();
         else if (step === "unload") await mesh.advance(3000);
-        else if (step.includes("peer"))
-          mesh.named.table.setPeerProtocol(step === "old peer" ? 5 : 0);
         else if (step !== "resend") await mesh.get("tally", key)[step]();
       }
       expect(await mesh.get("tally", key).sum()).toBe(sum);
@@ -94,13 +92,6 @@ test("clients that await each call write no row, however many come over time", a
     await mesh.advance(310_000);
   }
   expect(hasRows(await recordOf(mesh))).toBe(false);
-});
-
-test("the record keeps its earlier format while a node of 0.5.0 runs", async () => {
-  await using mesh = await start();
-  mesh.named.table.setPeerProtocol(5);
-  await add(mesh, "a", { session: "tab", number: 1, settled: 0 });
-  expect(resultsIn(await recordOf(mesh))).toBeUndefined();
 });
 
 test("a mesh that keeps loading the agents that it has just unloaded advises a higher maxActive, once", async () => {

@@ -267,18 +267,6 @@ describe("a signal is bound to one run", () => {
 });
 
 describe("during a rolling upgrade", () => {
-  test("a signal waits until no node of 0.4.0 runs, and holds back the timeout", async () => {
-    const { mesh, job, oneWay } = await start(checkout);
-    mesh.named.table.setPeerProtocol(4);
-    await oneWay.work();
-    await mesh.advance(3 * DAY_MS - 1000);
-    await oneWay.paid({ cents: 5 });
-    await mesh.advance(5000);
-    expect(await job.result()).toBe("none");
-    mesh.named.table.setPeerProtocol(0);
-    expect(await job.peek()).toEqual({ cents: 5 });
-  });
-
   test("a sector of a node with signals does not move to a node without", async () => {
     const { mesh } = await start(checkout);
     const others = publishedKinds(mesh.named.kinds.filter(({ name }) => name !== "job"));

@@ -65,8 +65,7 @@ class Plant {
     });
   }
 
-  /** `isReleased`: like release 0.9.0, the node neither makes nor answers the requests about ended agents and watches. */
-  start({ name = `n${this.#count}`, isReleased = false } = {}) {
+  start({ name = `n${this.#count}` } = {}) {
     const number = ++this.#count;
     const disk = new JournalDisk(() => this.#server.chance.next());
     const options = { topology, workers: 2, name, number, leaseMs: 400, expected: 1, disk };
@@ -74,13 +73,6 @@ class Plant {
       ...options,
       behavior: this.#behavior(),
     });
-    if (isReleased) {
-      const { rpc } = node.mesh.mainServices.nodes;
-      const isNew = (call) => /^(ended|watches)\./.test(call);
-      for (const call of Object.keys(rpc.handlers).filter(isNew)) delete rpc.handlers[call];
-      const ask = rpc.ask.bind(rpc);
-      rpc.ask = (to, call, ...rest) => (isNew(call) ? Promise.resolve() : ask(to, call, ...rest));
-    }
     this.nodes.push(node);
     void node.join();
     return node;
@@ -222,42 +214,21 @@ test("a restart that was delayed does not start the agent on the node that it ha
   plant.expectEnded({});
 });
 
-test.each([
-  ["stops", (node) => void node.stop(), "stopped"],
-  ["is killed", (node) => node.die(), "active"],
-])("the gossip of a released node that %s shows its ended agents", async (_, end, state) => {
+test("the agents that a node stops at its own shutdown continue elsewhere", async () => {
   const plant = new Plant();
-  await plant.join();
-  const released = await plant.join({ isReleased: true });
-  const [jammed, retired] = plant.pumpsOn(released);
-  plant.quarantine(jammed);
-  plant.tell(retired, "retire");
+  const staying = await plant.join();
+  const leaving = await plant.join();
+  const pumps = plant.pumpsOn(leaving);
+  const statesOn = ({ mesh }) => mesh.mainServices.dispatcher.view.registry.state;
+  leaving.member.abandonMoves();
+  // A simulated node never stops its workers, so this writes what they would.
+  for (const row of ROWS) if (leaving.runs(sectorOf(row))) statesOn(leaving)[row] = STOPPED;
   await plant.pass(1_000);
-  plant.expectEnded({ [jammed]: "quarantined", [retired]: "stopped" });
-  end(released);
+  expect(statesOn(staying)[pumps[0]]).not.toBe(STOPPED);
+  leaving.die();
   await plant.pass(3_000);
-  expect([plant.stateOf(jammed), plant.stateOf(retired)]).toEqual(["quarantined", state]);
+  expect(pumps.map((row) => plant.stateOf(row))).toEqual(pumps.map(() => "active"));
 });
-
-test.each([false, true])(
-  "the agents that a node stops at its own shutdown continue elsewhere (released: %s)",
-  async (isReleased) => {
-    const plant = new Plant();
-    const staying = await plant.join();
-    const leaving = await plant.join({ isReleased });
-    const pumps = plant.pumpsOn(leaving);
-    const statesOn = ({ mesh }) => mesh.mainServices.dispatcher.view.registry.state;
-    if (!isReleased) leaving.member.abandonMoves();
-    // A simulated node never stops its workers, so this writes what they would.
-    for (const row of ROWS) if (leaving.runs(sectorOf(row))) statesOn(leaving)[row] = STOPPED;
-    await plant.pass(1_000);
-    expect(statesOn(staying)[pumps[0]] === STOPPED).toBe(isReleased);
-    if (isReleased) void leaving.stop();
-    else leaving.die();
-    await plant.pass(3_000);
-    expect(pumps.map((row) => plant.stateOf(row))).toEqual(pumps.map(() => "active"));
-  },
-);
 
 test.each(Array.from({ length: SEEDS }, (_, i) => SEED * 1_000 + i))(
   "agents that end amid random faults stay down, and each watch gets one terminated (seed %i)",

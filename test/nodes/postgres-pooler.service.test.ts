@@ -48,12 +48,6 @@ async function otherClient(url) {
   return client;
 }
 
-/** Locks a name as version 0.1.0 does. */
-async function lockAsBefore(url, node) {
-  const sql = "SELECT pg_try_advisory_lock(hashtextextended($1, 30)) AS got";
-  return (await (await otherClient(url)).query(sql, [`mesh-30k/${node}`])).rows[0].got;
-}
-
 describe("the node lock", () => {
   test("admits one of several nodes of one name, pooled or direct, and the next after it stops", async () => {
     const urls = [pooler.url(), pooler.url(), server.url(), pooler.url()];
@@ -68,15 +62,6 @@ describe("the node lock", () => {
       await log.close();
       await (await otherClient(pooler.url())).query("BEGIN");
     }
-  });
-
-  test("excludes version 0.1.0 and is excluded by it, even in the same server session", async () => {
-    await openLog(pooler.url(), "new");
-    for (const url of [pooler.url(), server.url()])
-      expect(await lockAsBefore(url, "new")).toBe(false);
-    server.sql("CREATE DATABASE single");
-    expect(await lockAsBefore(pooler.url("single"), "old")).toBe(true);
-    await expect(openLog(pooler.url("single"), "old")).rejects.toMatchObject(IN_USE);
   });
 
   test("does not hold back vacuum, and is taken again after its session is ended", async () => {

@@ -409,8 +409,7 @@ describe("a data directory", () => {
   test("left by a dead process is taken over", async () => {
     const lock = join(dataDir, "journal.lock");
     writeFileSync(lock, "1 0\n");
-    // Process 1 is alive, but its start time differs, on systems that report it.
-    if (process.platform === "linux") await (await start()).stop();
+    await (await start()).stop();
     writeFileSync(lock, "");
     await (await start()).stop();
     expect(journalsIn(dataDir)).toEqual(["journal"]);

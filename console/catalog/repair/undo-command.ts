@@ -68,7 +68,7 @@ export const undoCommand: MeshCommand = meshCommand({
   render: renderUndone,
 });
 
-/** The stored inverse lacks the flag, because nodes of release 0.6.0 write and read the same history. */
+/** Adds the flag that keeps a named agent's later changes, which the stored inverse lacks. */
 function keepingChanges(mesh: Mesh, inverse: Step): Step {
   const { command, args } = inverse;
   const isNamedReset = command === "restart" && isNameIn(mesh, String(args.address));

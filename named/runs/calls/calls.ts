@@ -146,7 +146,7 @@ export function calling(
   const prepare = (entry: Entry): void => {
     requestKeys?.prepare(entry);
     // Only a call with an idempotency key can be a child. A call sent before its action became a run has no id to
-    // derive a key from, and a call to a node of release 0.1.0 has no header to carry one.
+    // derive a key from.
     const isKeyed = key !== undefined || (header !== undefined && entry.id !== undefined);
     if (type !== "call" || !isKeyed) return;
     entry.child ??= { agent, action, key };

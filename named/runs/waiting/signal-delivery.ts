@@ -46,8 +46,6 @@ import { answerWaiting, isWaiting, type WaitingCall } from "./waiting-calls.ts";
 const MAX_WAITING_SIGNALS = 1000;
 /** After these errors a signal stays in the mailbox, and is tried again. */
 const OUTAGES: readonly unknown[] = ["MESH_STORE", "MESH_JOURNAL_DISK"];
-/** How often a signal that waits for an upgrade checks whether that has finished, ms. */
-const UPGRADE_CHECK_MS = 1000;
 
 /** A signal as it has arrived. `origin` is the id that all its copies share. */
 export interface SentSignal {
@@ -218,7 +216,7 @@ export class SignalDelivery {
     signal: NewSignal,
     runId: string | undefined,
   ): Promise<Uint8Array> {
-    const { thread, codec, table } = this.#parts;
+    const { thread, codec } = this.#parts;
     const { activation } = transaction;
     const { signalRun, storedArguments } = fieldsOf(signal.header);
     const what = `the signal ${signal.name} of ${activation.name}`;
@@ -239,11 +237,6 @@ export class SignalDelivery {
     // The signal must be able to become a dead letter.
     if (!fitsDeadLetter(thread, signalLetter(activation.name, runId, signal.name, value)))
       throw tooLarge();
-    // A node of release 0.4.0 that took over the run would lose the signal.
-    while (!table.peersKeepSignals) {
-      transaction.checkOpen();
-      await pause(thread, UPGRADE_CHECK_MS);
-    }
     return codec.copyOf(value, "signal");
   }
 

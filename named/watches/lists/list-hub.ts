@@ -115,10 +115,6 @@ export class ListHub implements LinkOwner, ListOwner {
   }
 
   async sync(): Promise<void> {
-    if (this.parts.table.peersWatchQueries === false) {
-      const text = "watchFind needs a newer mesh-30k on every node; finish the upgrade";
-      throw new MeshError("MESH_UNSUPPORTED", text);
-    }
     // Link one worker at a time, because only a worker's answer says which other sectors it has.
     for (let sector = this.#firstUnlinked(); sector !== undefined; sector = this.#firstUnlinked()) {
       this.#linking ??= this.#link(sector).finally(() => {

@@ -6,7 +6,7 @@ import { basename, dirname, join, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { InvalidOptionError } from "../../../api/actor/errors.ts";
 import { attempt } from "../../../coordination/primitives/values.ts";
-import { compileCachesInUse, STARTER_CACHE } from "../../../platform/compile-cache.ts";
+import { compileCachesInUse } from "../../../platform/compile-cache.ts";
 import { packageUrl, runsFromSource } from "../../../platform/package-files.ts";
 
 /** The visible and hidden paths of an isolated process. */
@@ -45,14 +45,17 @@ export function viewOf(module: string, read: readonly string[], dataDir: string 
   return { cwd: own[0] ?? packageRoot, shown: outermost(shown), hidden, caches: cachesIn(shown) };
 }
 
+/** Where programs commonly point `NODE_COMPILE_CACHE`, below `node_modules`. */
+const PACKAGE_CACHE = join(".cache", "node");
+
 function cachesIn(shown: readonly string[]): string[] {
-  const ofStarters = shown
+  const inPackages = shown
     .filter((path) => basename(path) === "node_modules")
-    .map((path) => join(path, STARTER_CACHE));
+    .map((path) => join(path, PACKAGE_CACHE));
   const isShown = (path: string): boolean =>
     shown.some((folder) => path === folder || isWithin(path, folder));
   const inUse = compileCachesInUse().filter((path) => bothEnds(path).some(isShown));
-  return [...new Set([...ofStarters, ...inUse])];
+  return [...new Set([...inPackages, ...inUse])];
 }
 
 /** Finds owner-only entries and special files under a directory: keys, tokens, data directories and sockets. */

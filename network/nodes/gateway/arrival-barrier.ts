@@ -37,7 +37,7 @@ export interface ArrivalBarrierPorts extends ArrivalSources {
 /**
  * Collects the messages that have waited for a sector, so that no later call overtakes them. A live node sends its own,
  * however long that takes. The wait for a node otherwise ends only with its lease, and its messages are then read from
- * the copy of its journal. A node of version 0.4.0 is not waited for. Nothing here rejects.
+ * the copy of its journal. Nothing here rejects.
  */
 export class ArrivalBarrier {
   readonly #ports: ArrivalBarrierPorts;

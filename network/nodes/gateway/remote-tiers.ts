@@ -50,7 +50,7 @@ export function remoteTiers(parts: RemoteTierParts): () => void {
       held.sentTier = tier;
       const call = attempt(() => parts.payloadReader.decodeSlot(held.slot));
       if (!isCall(call)) continue;
-      // A node of version 0.4.0 has no tiers, and the calls of a lost node are failed or sent again.
+      // The calls of a lost node are failed or sent again.
       rpc.ask(held.node as string, INHERIT_TIER, [agentOf(call), tier]).catch(() => {});
     }
   }

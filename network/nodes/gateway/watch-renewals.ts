@@ -49,7 +49,7 @@ export class WatchRenewals {
   }
 
   #renewElsewhere(sectors: readonly number[]): void {
-    // The link retries for as long as the node lives, and a node of an older release rejects the request.
+    // The link retries for as long as the node lives.
     for (const node of this.nodes()) this.#rpc.ask(node, RENEW, [sectors]).catch(() => {});
   }
 }

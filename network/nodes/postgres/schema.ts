@@ -62,10 +62,7 @@ const DURABLY = `set_config('synchronous_commit',
   || set_config('lock_timeout', '2s', true) IS NOT NULL`;
 const LOG = `${NODES}.log_entries WHERE mesh = $1 AND log = $2`;
 const LAST = `coalesce((SELECT number FROM ${LOG} ORDER BY number DESC LIMIT 1), 0)`;
-/**
- * Generated secrets are rows of `handoffs` whose names begin with `#`. A table for them would need a new version of the
- * schema, which nodes of version 0.4.0 refuse.
- */
+/** Generated secrets are rows of `handoffs` whose names begin with `#`. */
 const SECRET = `${NODES}.handoffs WHERE mesh = $1 AND name = '#' || $2`;
 const HANDOFFS = `${NODES}.handoffs WHERE mesh = $1 AND name NOT LIKE '#%'`;
 /**

@@ -24,7 +24,7 @@ test("a handoff carries its interrupted turns, and is incomplete without one", a
   await expect(handoffs.fetch(0, 4)).rejects.toThrow(StatesMissingError);
 });
 
-test("the parts that its manifest counts are those of release 0.3.0, whose handoffs open", async () => {
+test("its manifest counts the parts without the messages, and a handoff without that count opens", async () => {
   const codec = PayloadCodec.forwarding();
   const released = { 1: [4, 2], "1.0": [4, chunks[0]], "1.1": [4, finished] };
   const { values, handoffs } = store();

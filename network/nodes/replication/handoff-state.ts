@@ -13,7 +13,7 @@ export interface Handoff {
   readonly chunks: readonly StateChunk[];
   /** The ids of the durable messages whose effects are already in these states, so that they are not handled again. */
   readonly finished: MessageNames;
-  /** Absent if there are none, and in a handoff of release 0.3.0 or earlier. */
+  /** Absent if there are none. */
   readonly interrupted?: InterruptedTurns;
 }
 
@@ -62,7 +62,7 @@ export class HandoffState {
       parts.push(finished.slice(at, at + NAMES_PER_PART));
     const keep = (part: unknown, i: number): Promise<boolean> =>
       this.#bus.keep(nameOf(sector, i), this.#codec.encodeBytes([epoch, part]));
-    // The messages come after the parts that the manifest counts, which is where release 0.3.0 stops reading.
+    // The manifest counts the messages separately from the parts before them.
     const messages = (interrupted?.messages ?? []).map(storedForm);
     const kept = await Promise.all([...parts, ...messages].map(keep));
     // The manifest commits the handoff, so write it last and only if all parts were stored.

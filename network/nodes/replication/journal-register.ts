@@ -11,7 +11,7 @@ const POLL_MS = 10;
  * Maximum logs in `SharedConfig.movedLetters`. If a node returns with its disk after more takeovers, both it and its
  * successor list its dead letters.
  */
-export const MAX_MOVED_LOGS = 256;
+const MAX_MOVED_LOGS = 256;
 
 type Journals = NonNullable<SharedConfig["journals"]>;
 
@@ -74,7 +74,7 @@ export class JournalRegister {
         throw new Error("cannot register this node's journal, because its lease has expired");
       await pauseOn(later, POLL_MS);
     }
-    const keeper = { ...this.#self, isHeir: false, dropsMovedLetters: true };
+    const keeper = { ...this.#self, isHeir: false };
     await this.#change((journals) =>
       this.has(log) ? undefined : { ...this.#withoutLocal(journals), [log]: keeper },
     );

@@ -15,7 +15,7 @@ export type LogRecord =
       readonly kind: "part";
       readonly madeMs: number;
       readonly part: JournalPart;
-      /** The `entryDigest` of the entry before it, if the writer knows that. Releases up to 0.4.0 ignore it. */
+      /** The `entryDigest` of the entry before it, if the writer knows that. */
       readonly previous?: Uint8Array;
     }
   /**

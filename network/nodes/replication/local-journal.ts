@@ -10,7 +10,6 @@ import type { StateChunk } from "../gateway/sector-migration.ts";
 import type { NodeParts } from "../node-parts.ts";
 import { DiskSectors } from "./disk-sectors.ts";
 import { type Fence, FencedTurns, handledAgain, isSentAgain, lostAgents } from "./fenced-turns.ts";
-import { InheritedLetters } from "./inherited-letters.ts";
 import { JournalRegister } from "./journal-register.ts";
 import { isBefore, JournalReplicator, type JournalReplicatorPorts } from "./journal-replicator.ts";
 import { localProgress, type ProgressOfSector } from "./local-progress.ts";
@@ -46,7 +45,6 @@ export class LocalJournal {
   readonly #ports: LocalJournalPorts;
   readonly #register: JournalRegister;
   readonly #fenced: FencedTurns;
-  readonly #inheritedLetters: InheritedLetters;
   readonly #sealedLetters: SealedLetters;
   /** Where the journal ended when this node started. */
   readonly #startedAt: JournalPlace;
@@ -91,7 +89,6 @@ export class LocalJournal {
       isLeased() &&
       endpoint.storeFailure() === undefined;
     endpoint.confirmsAnswers = needsLease;
-    this.#inheritedLetters = new InheritedLetters(ports);
     this.#sealedLetters = new SealedLetters(ports);
     endpoint.beginReplay = () => this.#sealedLetters.beginReplay();
     this.progressOf = localProgress(ports);
@@ -183,7 +180,6 @@ export class LocalJournal {
     tail.retain(!this.isCopied);
     this.#fenced.poll(isSettled);
     this.#sealedLetters.dropMoved();
-    this.#inheritedLetters.poll();
     // Release the journal's writer, which may be waiting for a copy that is itself waiting for the lease.
     if (this.#awaitsLease) tail.copied(false);
     if (clock.nowMs() >= leases.validUntilMs || this.#fenced.isPending) return;
@@ -244,7 +240,6 @@ export class LocalJournal {
     const letters = movedLetters(opened, endpoint.topology);
     const isWritten =
       (await endpoint.inherit(moved, opened.offsetMs)) && (await endpoint.inheritLetters(letters));
-    this.#inheritedLetters.add(log, letters);
     while (isWritten && !this.copy.isCaughtUp && !this.#isClosed)
       await pauseOn(this.#ports.later, POLL_MS);
     return isWritten && !this.#isClosed;

@@ -1,4 +1,3 @@
-import { hasCrashed } from "../../../actors/inspection/restarts.ts";
 import type { Clock } from "../../../api/actor/ports.ts";
 import type { AgentListFilter, ListedAgent } from "../../../api/mesh/inspection-api.ts";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
@@ -56,10 +55,7 @@ export function distributedAgentList(
     const own = agentRows.list(filter, (sector, isNamed) => {
       return !(hosts.has(nodes.hostOf(sector) ?? "") && isListedByHost(filter, isNamed));
     });
-    const all = [...own, ...answers.flatMap(({ value }) => value)].filter(
-      // A node of 0.6.0 or earlier ignores this filter.
-      (row) => filter.restarts !== true || hasCrashed(row),
-    );
+    const all = [...own, ...answers.flatMap(({ value }) => value)];
     const rankOf = rankFor(filter, wallNowMs(clock));
     const rows = all.sort((a, b) => rankOf(b) - rankOf(a)).slice(0, filter.limit ?? 100);
     const silent = [

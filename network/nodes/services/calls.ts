@@ -107,7 +107,7 @@ export interface Calls {
     claimed: readonly string[],
     joinedMs: number,
     schedules: boolean | undefined,
-    facts: SessionFacts | undefined,
+    facts: SessionFacts,
   ): void;
   "devices.from"(from: string, items: readonly FromDevice[]): void;
   "devices.to"(from: string, items: readonly ToDevice[]): void;

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { distributedDeadLetters } from "./dead-letters.ts";
+import { distributedDeadLetters, shareLetterDeletion } from "./dead-letters.ts";
 import { NodeClient } from "./node-client.ts";
 
 test("replayAll leaves a lost node's letters, and rejects only if that node is asked for", async () => {
   const nodes = new NodeClient({
     handlers: {},
-    ask: async (_, call) => call === "replay" || Promise.reject(new Error("unknown call")),
+    ask: async (_, call) => call === "replay" || Promise.reject({ code: "MESH_NODE_SILENT" }),
   } as never);
   nodes.connect({
     status: () => ({ name: "here", nodes: [] }),
@@ -41,4 +41,26 @@ test("replayAll takes all letters of another node in order, although gossip has 
   const letters = distributedDeadLetters({ list: () => [] }, nodes, gossip, replay);
   expect(await letters.replayAll({ limit: 24_000 })).toEqual({ replayed: 24_000, remaining: 1000 });
   expect(replayed).toEqual(ids.slice(0, 24_000));
+});
+
+test("a failure on another node fails a replay, an erasure and a deletion", async () => {
+  const failure = { code: "MESH_QUESTION", message: "disk full" };
+  const nodes = new NodeClient({ handlers: {}, ask: () => Promise.reject(failure) });
+  nodes.connect({
+    status: () => ({ name: "here", nodes: [{ name: "live", state: "alive" }] }),
+    others: new Map([["live", "key"]]),
+    orphanedJournals: [],
+  });
+  const none = () => [];
+  const letters = distributedDeadLetters(
+    { list: none },
+    nodes,
+    { letters: none },
+    async () => true,
+  );
+  const named = { deleteLetters: async () => 0 };
+  shareLetterDeletion(named, nodes, () => letters);
+  await expect(letters.replayAll()).rejects.toBe(failure);
+  await expect(named.eraseCopiesElsewhere("user", {})).rejects.toBe(failure);
+  await expect(named.deleteLettersElsewhere(["user:ada"])).rejects.toBe(failure);
 });

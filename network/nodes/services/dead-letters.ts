@@ -1,8 +1,4 @@
-import {
-  type DeadLetterStore,
-  isOwner,
-  type LetterOwners,
-} from "../../../actors/inspection/dead-letters.ts";
+import type { DeadLetterStore } from "../../../actors/inspection/dead-letters.ts";
 import {
   type LetterFilter,
   type LetterRef,
@@ -62,14 +58,18 @@ export function distributedDeadLetters(
     }
   }
 
-  /** Gossip is late and has only the newest letters. It stands in for a node that is silent or runs release 0.4.0. */
+  /** Gossip is late and has only the newest letters. It stands in for a node that is silent. */
   async function matchAll(filter: LetterFilter, only: string | undefined): Promise<LetterRef[]> {
     let found: LetterRef[] = [...letters.list({ ...filter, limit: Number.MAX_SAFE_INTEGER })];
     const update = async (node: string): Promise<void> => {
       const exact = await matchOn(node, filter);
       found = found.filter((letter) => letter.node !== node).concat(exact);
     };
-    await Promise.allSettled(nodes.others.filter((node) => (only ?? node) === node).map(update));
+    const unlessSilent = (error: MeshError): void => {
+      if (error.code !== "MESH_NODE_SILENT") throw error;
+    };
+    const asked = nodes.others.filter((node) => (only ?? node) === node);
+    await Promise.all(asked.map((node) => update(node).catch(unlessSilent)));
     return found;
   }
 
@@ -121,19 +121,11 @@ export function shareLetterDeletion(
   named.eraseCopiesElsewhere = async (kind, where) => {
     let count = 0;
     for (const { node, value = 0, error } of await nodes.askOthers("resets.erase", [kind, where])) {
-      // Releases up to 0.5.0 neither know the request nor make copies.
-      if (error !== undefined && error.code !== "MESH_QUESTION" && isStaying(node)) throw error;
+      if (error !== undefined && isStaying(node)) throw error;
       count += value;
     }
     return count;
   };
-
-  /** Releases up to 0.4.0 do not know the request, which matters only if they have such a letter. */
-  function matters(node: string, error: MeshError, owners: LetterOwners): boolean {
-    if (error.code !== "MESH_QUESTION") return true;
-    const listed = letters().list({ limit: Number.MAX_SAFE_INTEGER });
-    return listed.some((each) => each.node === node && isOwner(owners, each.target));
-  }
 
   function isStaying(node: string): boolean {
     return nodes.joined
@@ -149,7 +141,7 @@ export function shareLetterDeletion(
       let failure: MeshError | undefined;
       for (const { node, value = 0, error } of await nodes.askOthers("letters.delete", [owners])) {
         count += value;
-        if (error === undefined || !matters(node, error, owners)) continue;
+        if (error === undefined) continue;
         if (isStaying(node)) throw error;
         failure = error;
       }

@@ -214,15 +214,14 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
 
   /**
    * Waits until no node has a sector move in progress, because a pause would hold up the moves and prolong an outage.
-   * Errors other than silence are ignored: a node of version 0.2.0 does not know this request.
    */
   async function untilAllSteady(): Promise<void> {
     await untilSteady();
     const replies = await nodes.askOthers("freeze.steady", [], TIMEOUT_MS + GRACE_MS);
-    const failed = replies.find(({ error }) => error?.code === "MESH_NODE_SILENT");
+    const failed = replies.find(({ error }) => error !== undefined);
     if (failed === undefined) return untilSteady();
     if (nodes.others.includes(failed.node)) throw failed.error;
-    // The silent node is gone, so wait for the others to take over its sectors.
+    // That node is gone, so wait for the others to take over its sectors.
     return untilAllSteady();
   }
 

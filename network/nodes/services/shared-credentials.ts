@@ -2,8 +2,8 @@ import type { SharedRecord } from "../../../api/mesh/node-api.ts";
 import type { NodeClient } from "./node-client.ts";
 
 /**
- * The console's credentials, as a field of the shared configuration. That record is signed, outlasts a fresh start and
- * a restore, and version 0.4.0 keeps the fields that it does not know.
+ * The console's credentials, as a field of the shared configuration. That record is signed, and outlasts a fresh start
+ * and a restore.
  */
 export class SharedCredentials implements SharedRecord {
   value: unknown;

@@ -9,7 +9,7 @@ import type {
   DeviceSession,
 } from "../../../api/named/devices.ts";
 
-/** What the sector's node needs to know about a device's session. A node of version 0.1.0 sends none of it. */
+/** What the sector's node needs to know about a device's session. */
 export type SessionFacts = Pick<DeviceSession, "queues" | "instance">;
 
 /**

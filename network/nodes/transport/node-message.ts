@@ -47,7 +47,7 @@ export const NodeKind = {
   UNTAKEN: 18,
   /** The T of an operation has moved with the wall clock. */
   TIMES: 19,
-  /** An operation is cancelled, and the sender awaits the final reports. Since protocol 8. */
+  /** An operation is cancelled, and the sender awaits the final reports. */
   WITHDRAWN: 20,
 } as const;
 
@@ -79,10 +79,7 @@ export interface SentPlan extends OperationTimes {
   readonly flags: number;
   /** Agents wait until the sender reports that enough sectors have confirmed. */
   readonly gated: boolean;
-  /**
-   * The operation is journaled. The receiver journals its agents' outcomes, and reports only committed ones. Up to
-   * protocol 7, only calls of named agents have it.
-   */
+  /** The operation is journaled. The receiver journals its agents' outcomes, and reports only committed ones. */
   readonly isCall?: boolean;
   readonly requiresLow: number;
   readonly requiresHigh: number;

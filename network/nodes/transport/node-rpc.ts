@@ -69,7 +69,7 @@ export class NodeRpc {
       if (answer === undefined)
         throw new MeshError(
           "MESH_QUESTION",
-          `${call}: unknown request; the node that got it may run an older release`,
+          `${call}: the node that got this request has no such service; start all nodes with the same options`,
         );
       const value = await answer(...(this.#codec.decodeBytes(args) as never[]));
       send(node, [NodeKind.RESPONSE, id, null, this.#encode(call, value)]);

@@ -22,8 +22,6 @@ const READ_MS = 60_000;
 /** Minimum server version that supports the schema. */
 const MIN_SERVER = 130_000;
 
-const LEFT_IN_POOL =
-  ". If it was a node of version 0.1.0 that has stopped, its lock is still in the pooler: run RECONNECT in PgBouncer";
 const POOL_TOO_SMALL =
   "the pooler has no free server connection: each node keeps one, so raise its pool size above the number of nodes";
 
@@ -165,7 +163,7 @@ export class PostgresConnections {
       throw new MeshError(
         "MESH_DATA_IN_USE",
         `store.node: another process writes as node ${this.#node} to ${this.#plan.shown}; ` +
-          `give each node a unique name${client.isPooled ? LEFT_IN_POOL : ""}`,
+          "give each node a unique name",
       );
     if (client.isPooled)
       await client.query("SELECT 1").catch((error) => {
