@@ -151,7 +151,12 @@ export function withOtherTree(options: MeshOptions, { tree, treeChanges }: NextT
 /** A test mesh loads no files and reaches no services, so a role's export stands in for its own `agent`. */
 function withStandIns(tree: Tree): Tree {
   const groups = readTree(tree).map(({ name, roles }) => {
-    const agents = Object.fromEntries(roles.map(({ name: role, ...options }) => [role, options]));
+    const agents = Object.fromEntries(
+      roles.map(({ name: role, count, ...options }) => [
+        role,
+        options.keys ? options : { count, ...options },
+      ]),
+    );
     return [name, { ...tree[name], agents }];
   });
   return Object.fromEntries(groups);

@@ -147,6 +147,10 @@ export class MessageContext implements ActorContext {
     return this.#cell.find(role);
   }
 
+  findAll<S, M, A>(role: Behavior<S, M, A> | string): RoleRef<M, A>[] {
+    return this.#cell.findAll(role);
+  }
+
   ref<M, A>(name: string): RoleRef<M, A> {
     return this.#cell.ref(name);
   }

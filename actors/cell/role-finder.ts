@@ -6,7 +6,7 @@ import { clusterOf, type Topology } from "../../coordination/topology/topology.t
 import { roleNamesOf, rowsOfPart, rowsOfRoleIn } from "../../coordination/topology/tree.ts";
 import { RoleBehaviors } from "./role-behaviors.ts";
 
-/** Finds the agents of a tree by their role, for `ctx.find` and `ctx.delegate`. */
+/** Finds the agents of a tree by their role, for `ctx.find`, `ctx.findAll` and `ctx.delegate`. */
 export class RoleFinder {
   readonly #topology: Topology;
   /** The roles of each behavior. Those of a version before a reload stay, because its children may still run. */
@@ -59,17 +59,26 @@ export class RoleFinder {
   /** The only agent of a role in the cluster of `from`, or else in the mesh. Throws with the candidates. */
   find(from: number, role: Behavior | string): number {
     const topology = this.#topology;
-    const { tree } = topology;
     const name = typeof role === "string" ? role : this.nameOf(role, "role");
-    const near = tree === undefined ? [] : rowsOfRoleIn(tree, clusterOf(topology, from), name);
-    const rows = near.length > 0 ? near : this.#rowsOf(name);
-    if (rows === undefined) throw new UnknownActorError(name, this.#expected(name));
+    const near = this.findAll(from, name);
+    const rows = near.length > 0 ? near : (this.#rowsOf(name) ?? []);
     if (rows.length === 1) return rows[0];
     const candidates = listAgents(topology, rows);
     throw new UnknownActorError(
       name,
-      `a role with one agent, but it has ${candidates}; name one with ctx.ref`,
+      `a role with one agent, but it has ${candidates}; name one with ctx.ref, or list those of this cluster with ctx.findAll`,
     );
+  }
+
+  /** The agents of a role in the cluster of `from`. Throws if the tree has no such role. */
+  findAll(from: number, role: Behavior | string): number[] {
+    const topology = this.#topology;
+    const { tree } = topology;
+    const name = typeof role === "string" ? role : this.nameOf(role, "role");
+    const near = tree === undefined ? [] : rowsOfRoleIn(tree, clusterOf(topology, from), name);
+    if (near.length === 0 && this.#rowsOf(name) === undefined)
+      throw new UnknownActorError(name, this.#expected(name));
+    return near;
   }
 
   #rowsOf(role: string): readonly number[] | undefined {

@@ -211,6 +211,11 @@ export class ActorHost implements CellHost {
     return toUserRef(this.thread.view.topology, row);
   }
 
+  findAll(cell: AgentCell, role: Behavior | string): number[] {
+    const rows = this.#parts.lifecycle.roleFinder.findAll(cell.identity, role);
+    return rows.map((row) => toUserRef(this.thread.view.topology, row));
+  }
+
   ref(name: string): number {
     return resolveRef(this.thread, name);
   }

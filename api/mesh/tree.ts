@@ -12,7 +12,7 @@ import type { RegionSupervisionOptions } from "./supervision.ts";
 
 /**
  * A supervision tree with names: its groups, by name. An agent is called `line-7/pump-2`, without a number where there is
- * only one: `office/reader`. A name has letters, digits, `_` and `-`, and no part of it begins with a digit.
+ * only one: `office/reader`. With keys, it is `cab07/lamp-p17`. A name has letters, digits, `_` and `-`, and no part of it begins with a digit.
  *
  * Stored states, messages, dead letters and refs follow the names when a later start has another tree: see {@link TreeChanges}.
  *
@@ -38,25 +38,45 @@ export interface TreeGroup<Roles = object> extends RegionSupervisionOptions {
   readonly clusters?: number;
   /** The agents of each cluster, by role: at most 1,000 in all. `rest-for-one` follows their order. */
   readonly agents: [keyof Roles] extends [never]
-    ? Readonly<Record<string, number | TreeRole>>
-    : { readonly [Role in keyof Roles]?: number | TreeRole };
+    ? Readonly<Record<string, TreeAgents>>
+    : { readonly [Role in keyof Roles]?: TreeAgents };
 }
 
-/** The agents of one role in a cluster. A number stands for `{ count }`. */
+/** The agents of one role in a cluster. A number stands for `{ count }`, and a list for `{ keys }`. */
+export type TreeAgents = number | readonly string[] | TreeRole;
+
+/** The options of one role in a cluster. */
 export interface TreeRole {
   /** Default 1. */
   readonly count?: number;
+  /**
+   * Instead of `count`: one agent for each key, such as `lamp-p17` for "p17". A key has up to 64 letters, digits, `_` and `-`.
+   * Stored data follows the keys. A numbered agent has its number as its key, so `["1", "3"]` removes the second of three.
+   */
+  readonly keys?: readonly string[];
   /** Their impedance class, which predicts their delay until it is measured. Default `CLASS_A_EDGE`, except for people. */
   readonly class?: ImpedanceClass;
   /** An adapter, or another module. Default: the export of the mesh's `agent` module that has the role's name. */
   readonly agent?: AgentSource;
 }
 
+/** Those of the roles `Role` with which an agent's own name begins. */
+type RolesBeginning<Agent, Role extends string> = Role extends unknown
+  ? Agent extends Role | `${Role}-${string}`
+    ? Role
+    : never
+  : never;
+
+/** The role that no other one extends: `lamp-big`, of `lamp` and `lamp-big`. */
+type Longest<Role extends string, All = Role> = Role extends unknown
+  ? [Extract<All, `${Role}-${string}`>] extends [never]
+    ? Role
+    : never
+  : never;
+
 /** The role in an agent's name, among those of `Roles`; `never` if the name is not known to have one. */
 type RoleIn<Roles, Name> = Name extends `${string}/${infer Agent}`
-  ? {
-      [Role in keyof Roles & string]: Agent extends Role | `${Role}-${number}` ? Role : never;
-    }[keyof Roles & string]
+  ? Extract<Longest<RolesBeginning<Agent, keyof Roles & string>>, keyof Roles>
   : never;
 
 /** Whether a text's type has no single value, as `string` and `pump-${string}` have none. */
@@ -76,7 +96,7 @@ type Checked<Roles, Target> = Target extends OtherAddress
     ? [keyof Roles, IsPattern<Agent>] extends [never, boolean] | [unknown, true]
       ? Target
       : [RoleIn<Roles, Target>] extends [never]
-        ? `${string}/${keyof Roles & string}${"" | `-${number}`}`
+        ? `${string}/${keyof Roles & string}${"" | `-${string}`}`
         : Target
     : Target;
 

@@ -16,31 +16,37 @@ export class RefReservations {
   readonly #tree: PlacedTree | undefined;
   readonly #byName = new Map<string, Reservation>();
 
-  /** `rows` are those of `TreeMove`. `removed` are the rows in `from` whose refs this change reserves. */
+  /** `newNames` are those of `TreeMove`. `removed` are the rows in `from` whose refs this change reserves. */
   constructor(
     from: Topology,
     to: Topology,
-    rows: ReadonlyMap<number, number>,
+    newNames: ReadonlyMap<string, string>,
     removed: readonly number[],
   ) {
     this.#tree = to.tree;
     const earlier = (from.refs?.table.reserved ?? []).flatMap(
-      ([group, cluster, role, nth, ref, length]) =>
-        Array.from({ length }, (_, i) => ({ group, cluster, role, nth: nth + i, ref: ref + i })),
+      ([group, cluster, role, first, ref, length]) =>
+        Array.from({ length }, (_, i) => ({
+          group,
+          cluster,
+          role,
+          key: keyAfter(first, i),
+          ref: ref + i,
+        })),
     );
     const added = removed.map((row) => ({
       ...identityOf(from.tree as PlacedTree, row),
       ref: toUserRef(from, row),
     }));
-    const rename = renaming(from, to, rows);
-    for (const each of [...earlier, ...added].flatMap(rename)) this.#byName.set(keyOf(each), each);
+    const rename = renaming(newNames);
+    for (const each of [...earlier, ...added].flatMap(rename)) this.#byName.set(nameOf(each), each);
   }
 
   /** Ends the reservation for the new agent in a row, and returns its ref; undefined if it has none. */
   take(row: number): number | undefined {
-    const key = keyOf(identityOf(this.#tree as PlacedTree, row));
-    const ref = this.#byName.get(key)?.ref;
-    this.#byName.delete(key);
+    const name = nameOf(identityOf(this.#tree as PlacedTree, row));
+    const ref = this.#byName.get(name)?.ref;
+    this.#byName.delete(name);
     return ref;
   }
 
@@ -52,7 +58,8 @@ export class RefReservations {
       const isNext =
         last !== undefined &&
         each.ref === last.first.ref + last.count &&
-        keyOf(each) === keyOf({ ...last.first, nth: last.first.nth + last.count });
+        nameOf(each) ===
+          nameOf({ ...last.first, key: keyAfter(storedKey(last.first.key), last.count) });
       if (isNext) last.count++;
       else runs.push({ first: each, count: 1 });
     }
@@ -62,32 +69,33 @@ export class RefReservations {
         first.group,
         first.cluster,
         first.role,
-        first.nth,
+        storedKey(first.key),
         first.ref,
         count,
       ]);
   }
 }
 
-function keyOf({ group, cluster, role, nth }: AgentIdentity): string {
-  return `${group}/${cluster}/${role}/${nth}`;
+function nameOf({ group, cluster, role, key }: AgentIdentity): string {
+  return `${group}/${cluster}/${role}/${key}`;
+}
+
+/** A key as `ReservedRefs` has it. */
+function storedKey(key: string): number | string {
+  return /^[1-9]\d{0,8}$/.test(key) ? Number(key) - 1 : key;
+}
+
+/** The key of the agent that comes `steps` after the first of an entry. Only numbers have successors. */
+function keyAfter(first: number | string, steps: number): string {
+  return typeof first === "number" ? String(first + steps + 1) : first;
 }
 
 /** Returns what gives a reservation the new names of its group and role. It drops one whose name a rename has given to another. */
-function renaming(from: Topology, to: Topology, rows: ReadonlyMap<number, number>) {
-  // The new name of each group and of each `group/role`, and the names that those have taken.
-  const newNames = new Map<string, string>();
-  const taken = new Set<string>();
-  for (const [row, newRow] of rows) {
-    if (row >= from.agents) continue;
-    const before = identityOf(from.tree as PlacedTree, row);
-    const { group, role } = identityOf(to.tree as PlacedTree, newRow);
-    newNames.set(before.group, group).set(`${before.group}/${before.role}`, role);
-    taken.add(group).add(`${group}/${role}`);
-  }
+function renaming(newNames: ReadonlyMap<string, string>) {
+  const taken = new Set(newNames.values());
   return (each: Reservation): Reservation[] => {
     const newGroup = newNames.get(each.group);
-    const newRole = newNames.get(`${each.group}/${each.role}`);
+    const newRole = newNames.get(`${each.group}/${each.role}`)?.split("/")[1];
     const [group, role] = [newGroup ?? each.group, newRole ?? each.role];
     const isTaken =
       (newGroup === undefined && taken.has(group)) ||

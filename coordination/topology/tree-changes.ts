@@ -1,7 +1,14 @@
 /** Describes a changed tree, and finds the agents whose stored data it would give to others. */
 import { addressOf, numericAddressOf } from "./address.ts";
 import { isNamedRow, isOccupiedAtStart, type Topology } from "./topology.ts";
-import { type GroupLayout, roleAt, type TreeLayout } from "./tree.ts";
+import {
+  type GroupLayout,
+  identityOf,
+  keysOf,
+  type RoleLayout,
+  roleAt,
+  type TreeLayout,
+} from "./tree.ts";
 
 /** Changes that an error lists. */
 const MAX_CHANGES = 5;
@@ -17,17 +24,26 @@ function changesOfGroup(path: string, stored: GroupLayout, current: GroupLayout)
   return [
     ...changeOf(`${path}.clusters`, stored.clusters, current.clusters),
     ...changesAmong(`${path}.agents`, stored.roles, current.roles, (rolePath, was, is) => [
-      ...changeOf(rolePath, was.count, is.count),
+      ...changesOfAgents(rolePath, was, is),
       ...changeOf(`${rolePath}.class`, was.class ?? "not set", is.class ?? "not set"),
     ]),
   ];
+}
+
+function changesOfAgents(path: string, stored: RoleLayout, current: RoleLayout): string[] {
+  if ((stored.keys ?? current.keys) === undefined)
+    return changeOf(path, stored.count, current.count);
+  const [was, is] = [stored, current].map((role) => keysOf(role).map((name) => ({ name })));
+  const changes = changesAmong(path, was, is, () => []);
+  const formOf = ({ keys }: RoleLayout): string => (keys ? "a list of keys" : "a count");
+  return changes.length > 0 ? changes : changeOf(path, formOf(stored), formOf(current));
 }
 
 function changeOf(path: string, was: number | string, is: number | string): string[] {
   return was === is ? [] : [`${path} was ${was} and is ${is}`];
 }
 
-/** Compares two lists of groups or of roles. `changesOf` compares an entry that both have. */
+/** Compares two lists of groups, roles or keys. `changesOf` compares an entry that both have. */
 function changesAmong<Entry extends { readonly name: string }>(
   path: string,
   stored: readonly Entry[],
@@ -61,7 +77,7 @@ export function describeMovedAgent(
     if (
       row < first &&
       isFixedAgent(stored, row) &&
-      identityOf(stored, row) !== identityOf(current, row)
+      identityAt(stored, row) !== identityAt(current, row)
     )
       first = row;
   if (first === Number.POSITIVE_INFINITY) return undefined;
@@ -75,8 +91,9 @@ function isFixedAgent(topology: Topology, row: number): boolean {
   return row < topology.agents && !isNamedRow(topology, row) && isOccupiedAtStart(topology, row);
 }
 
-function identityOf(topology: Topology, row: number): string | undefined {
+function identityAt(topology: Topology, row: number): string | undefined {
   if (!isFixedAgent(topology, row)) return undefined;
-  if (roleAt(topology.tree, row) === undefined) return numericAddressOf(topology, row);
-  return addressOf(topology, row).replaceAll(/-1(?=\/|$)/g, "");
+  const { tree } = topology;
+  if (tree === undefined || roleAt(tree, row) === undefined) return numericAddressOf(topology, row);
+  return JSON.stringify(identityOf(tree, row));
 }

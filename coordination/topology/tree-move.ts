@@ -1,9 +1,16 @@
-/** Finds each agent of a stored tree in a changed one, by its group, its role and their numbers. */
+/** Finds each agent of a stored tree in a changed one, by its group, its cluster, its role and its key. */
 import { isDeepStrictEqual } from "node:util";
 import { addressOf } from "./address.ts";
 import { RefReservations } from "./ref-reservations.ts";
 import { sizeInWords, type Topology, topologySize } from "./topology.ts";
-import { type GroupLayout, identityOf, type PlacedTree, roleNamesOf, rowsOfTree } from "./tree.ts";
+import {
+  type GroupLayout,
+  identityOf,
+  keysOf,
+  type PlacedTree,
+  roleNamesOf,
+  rowsOfTree,
+} from "./tree.ts";
 import { type RefTable, runsOfRefs, toUserRef } from "./tree-refs.ts";
 
 /** New names of roles and groups, by their earlier names. It has no cycle. */
@@ -19,6 +26,8 @@ export interface TreeMove {
   readonly gone: readonly number[];
   /** The renames that apply, each as `meter to gauge`. */
   readonly renamed: readonly string[];
+  /** By each stored group and `group/role` that `to` still has: its name there, in the same form. */
+  readonly newNames: ReadonlyMap<string, string>;
 }
 
 /** Entries of `removed` above which an error names roles and groups instead. */
@@ -32,7 +41,7 @@ export function hasOnlyNames({ tree, startingClusters }: Topology): boolean {
 /** Whether two topologies declare the same agents in the same order, so that one table of refs fits both. */
 export function hasSameNames(one: Topology, other: Topology): boolean {
   const [names, otherNames] = [one, other].map(({ tree }) =>
-    JSON.stringify(tree?.layout, ["name", "clusters", "roles", "count"]),
+    JSON.stringify(tree?.layout, ["name", "clusters", "roles", "count", "keys"]),
   );
   return hasOnlyNames(one) && hasOnlyNames(other) && names === otherNames;
 }
@@ -56,10 +65,16 @@ export function needsMove(from: Topology, to: Topology, renames: Renames = {}): 
 export function planMove(from: Topology, to: Topology, renames: Renames = {}): TreeMove {
   const rows = new Map<number, number>();
   const renamed = new Set<string>();
+  const newNames = new Map<string, string>();
   const [stored, current] = [from.tree, to.tree];
   if (stored !== undefined && current !== undefined)
     for (const [group, newGroup] of match(stored.layout, current.layout, renames, renamed)) {
-      const places = matchPlaces(stored.layout[group], current.layout[newGroup], renames, renamed);
+      const [was, is] = [stored.layout[group], current.layout[newGroup]];
+      const roles = match(was.roles, is.roles, renames, renamed);
+      newNames.set(was.name, is.name);
+      for (const [role, newRole] of roles)
+        newNames.set(`${was.name}/${was.roles[role].name}`, `${is.name}/${is.roles[newRole].name}`);
+      const places = matchPlaces(was, is, roles);
       const clusters = current.clustersOf[newGroup];
       for (const [nth, cluster] of stored.clustersOf[group].slice(0, clusters.length).entries()) {
         rows.set(from.leadBase + cluster, to.leadBase + clusters[nth]);
@@ -71,22 +86,26 @@ export function planMove(from: Topology, to: Topology, renames: Renames = {}): T
       }
     }
   const gone = rowsOfTree(stored).filter((row) => !rows.has(row));
-  return { from, to, rows, gone, renamed: [...renamed] };
+  return { from, to, rows, gone, renamed: [...renamed], newNames };
 }
 
 /** Pairs of a place in the stored group's clusters and the same agent's place in the current ones. */
 function matchPlaces(
   stored: GroupLayout,
   current: GroupLayout,
-  renames: Renames,
-  renamed: Set<string>,
+  matchedRoles: readonly (readonly [number, number])[],
 ): (readonly [number, number])[] {
   const firstPlace = ({ roles }: GroupLayout, role: number): number =>
     roles.slice(0, role).reduce((sum, { count }) => sum + count, 0);
-  return match(stored.roles, current.roles, renames, renamed).flatMap(([role, newRole]) => {
-    const length = Math.min(stored.roles[role].count, current.roles[newRole].count);
+  return matchedRoles.flatMap(([role, newRole]) => {
     const [first, newFirst] = [firstPlace(stored, role), firstPlace(current, newRole)];
-    return Array.from({ length }, (_, nth) => [first + nth, newFirst + nth] as const);
+    const newPlaces = new Map(
+      keysOf(current.roles[newRole]).map((key, nth) => [key, newFirst + nth]),
+    );
+    return keysOf(stored.roles[role]).flatMap((key, nth) => {
+      const newPlace = newPlaces.get(key);
+      return newPlace === undefined ? [] : [[first + nth, newPlace] as const];
+    });
   });
 }
 
@@ -127,12 +146,12 @@ function match(
  * Such an agent gets its ref again if its name returns. Other new agents get numbers that were never used.
  */
 export function refsAfter(
-  { from, to, rows }: TreeMove,
+  { from, to, rows, newNames }: TreeMove,
   senders: readonly string[] = [],
   withoutData: readonly number[] = [],
 ): RefTable {
   const kept = new Map(Array.from(rows, ([row, newRow]) => [newRow, toUserRef(from, row)]));
-  const reservations = new RefReservations(from, to, rows, withoutData);
+  const reservations = new RefReservations(from, to, newNames, withoutData);
   let next = from.refs?.table.next ?? from.spawnBase;
   const refs = rowsOfTree(to.tree).map((row) => kept.get(row) ?? reservations.take(row) ?? next++);
   const reserved = reservations.remaining();
@@ -148,14 +167,14 @@ export function isRemoved(
   row: number,
   removed: ReadonlySet<string>,
 ): boolean {
-  const { group, cluster, role, nth } = identityOf(from.tree as PlacedTree, row);
+  const { group, cluster, role, key } = identityOf(from.tree as PlacedTree, row);
   const keepsCluster = rows.has(from.leadBase + Math.floor(row / from.agentsPerCluster));
   const keepsRole = to.tree?.layout.some(({ roles }) => roles.some(({ name }) => name === role));
   if (removed.has(role) && (keepsCluster || keepsRole !== true)) return true;
-  const spellings = (name: string, index: number): string[] =>
-    index === 0 ? [name, `${name}-1`] : [`${name}-${index + 1}`];
-  const clusters = spellings(group, cluster);
-  const agents = clusters.flatMap((each) => spellings(role, nth).map((own) => `${each}/${own}`));
+  const spellings = (name: string, suffix: string): string[] =>
+    suffix === "1" ? [name, `${name}-1`] : [`${name}-${suffix}`];
+  const clusters = spellings(group, String(cluster + 1));
+  const agents = clusters.flatMap((each) => spellings(role, key).map((own) => `${each}/${own}`));
   return [group, ...clusters, ...agents].some((name) => removed.has(name));
 }
 

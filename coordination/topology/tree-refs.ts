@@ -23,12 +23,15 @@ export interface RefTable {
   readonly reserved?: readonly ReservedRefs[];
 }
 
-/** The consecutive refs of removed agents of one role in one cluster. `cluster` and the first agent's `nth` count from 0. */
+/**
+ * The consecutive refs of removed agents of one role in one cluster. `cluster` counts from 0. `first` is the first agent's number,
+ * from 0, or else the key of the entry's only agent.
+ */
 export type ReservedRefs = readonly [
   group: string,
   cluster: number,
   role: string,
-  nth: number,
+  first: number | string,
   ref: number,
   count: number,
 ];

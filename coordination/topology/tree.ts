@@ -14,6 +14,8 @@ import { DEFAULT_SHAPE, type Shape } from "./shape.ts";
 export interface RoleLayout {
   readonly name: string;
   readonly count: number;
+  /** One for each agent, in the order of their places. Absent if the agents are numbered. */
+  readonly keys?: readonly string[];
   /** Absent if none was declared. */
   readonly class?: ImpedanceClass;
 }
@@ -90,7 +92,9 @@ export function placeTree(layout: TreeLayout, shape: Shape): PlacedTree {
     layout.map(({ roles }) =>
       roles.flatMap((role) => Array.from({ length: role.count }, (_, nth) => of(role, nth))),
     );
-  const agentNames = byPlace(({ name, count }, nth) => numbered(name, nth, count));
+  const agentNames = byPlace(({ name, count, keys }, nth) =>
+    keys === undefined ? numbered(name, nth, count) : `${name}-${keys[nth]}`,
+  );
   const roles = byPlace((role) => role);
   const parts = [...new Set([...layout.map(({ name }) => name), ...roleNamesOf(layout)])];
   return {
@@ -221,12 +225,17 @@ export function roleNamesOf(layout: TreeLayout): string[] {
   return [...new Set(layout.flatMap(({ roles }) => roles.map(({ name }) => name)))];
 }
 
-/** The parts of an agent's name, and the numbers of its cluster and of itself, from 0. */
+/** The keys of a role's agents in one cluster. A numbered agent's key is its number, so `lamp-2` is one agent in both forms. */
+export function keysOf({ count, keys }: RoleLayout): readonly string[] {
+  return keys ?? Array.from({ length: count }, (_, nth) => String(nth + 1));
+}
+
+/** The parts of an agent's name. `cluster` counts from 0, and `key` is as in {@link keysOf}. */
 export interface AgentIdentity {
   readonly group: string;
   readonly cluster: number;
   readonly role: string;
-  readonly nth: number;
+  readonly key: string;
 }
 
 /** The identity of the agent in a row of the tree. */
@@ -234,10 +243,11 @@ export function identityOf(tree: PlacedTree, row: number): AgentIdentity {
   const [cluster, place] = [Math.floor(row / tree.agentsPerCluster), row % tree.agentsPerCluster];
   const group = tree.groupOf[cluster];
   const role = tree.roles[group][place];
+  const nth = place - tree.roles[group].indexOf(role);
   return {
     group: tree.layout[group].name,
     cluster: tree.clustersOf[group].indexOf(cluster),
     role: role.name,
-    nth: place - tree.roles[group].indexOf(role),
+    key: role.keys?.[nth] ?? String(nth + 1),
   };
 }

@@ -2,7 +2,7 @@
 import { checkWholeNumber, InvalidOptionError } from "../../api/actor/errors.ts";
 import { knownOptions } from "../../api/actor/known-options.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import type { Tree, TreeChanges, TreeGroup, TreeRole } from "../../api/mesh/tree.ts";
+import type { Tree, TreeAgents, TreeChanges, TreeGroup, TreeRole } from "../../api/mesh/tree.ts";
 import { defined, isRecord } from "../../coordination/primitives/values.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
 import { MAX_AGENTS, MAX_SHAPE } from "../../coordination/topology/shape.ts";
@@ -13,6 +13,7 @@ import {
   shapeOfTree,
   type TreeLayout,
 } from "../../coordination/topology/tree.ts";
+import { checkKeysUnambiguous, readKeys } from "./role-keys.ts";
 
 /** No part begins with a digit, so that the number in `pump-2` cannot belong to the name. */
 const NAME = /^[A-Za-z_]\w*(?:-[A-Za-z_]\w*)*$/;
@@ -32,7 +33,7 @@ const GROUP_FIELDS = [
   "backoff",
   "whenExceeded",
 ];
-const ROLE_FIELDS = ["count", "class", "agent"];
+const ROLE_FIELDS = ["count", "keys", "class", "agent"];
 
 /**
  * The options with the topology of their `tree`; unchanged without one, or if they have it already. Throws
@@ -107,10 +108,14 @@ export function checkTreeChanges(changes: TreeChanges): void {
   }
 }
 
-/** The options of a role, also if it was given as a number. */
+/** The options of a role, also if it was given as a count or as keys. */
 export function roleOptions(tree: Tree, group: string, role: string): TreeRole {
-  const given = tree[group].agents[role];
-  return typeof given === "object" ? given : { count: given };
+  return inFullForm(tree[group].agents[role]);
+}
+
+function inFullForm(given: TreeAgents): TreeRole {
+  if (typeof given === "number") return { count: given };
+  return Array.isArray(given) ? { keys: given } : (given as TreeRole);
 }
 
 /** The layout of a tree. Throws InvalidOptionError. Policies and modules are checked with the mesh's own. */
@@ -119,6 +124,7 @@ export function readTree(tree: Tree): TreeLayout {
   checkWholeNumber("tree: the number of groups", Object.keys(tree).length, 1, MAX_GROUPS);
   const layout = Object.entries(tree).map(([name, group]) => readGroup(name, group));
   for (const group of layout) checkUnambiguous(group, layout);
+  checkKeysUnambiguous(layout);
   const { sectors, clustersPerSector, agentsPerCluster } = shapeOfTree(layout);
   const places = sectors * clustersPerSector * agentsPerCluster;
   if (places > MAX_AGENTS) {
@@ -162,32 +168,36 @@ function checkNotNested(name: string, group: unknown): void {
   }
 }
 
-function readRole(parent: string, name: string, given: number | TreeRole): RoleLayout {
+function readRole(parent: string, name: string, given: TreeAgents): RoleLayout {
   const path = `${parent}.${name}`;
   checkName(parent, name, []);
-  if (typeof given !== "number")
-    checkFields(path, given, ROLE_FIELDS, "a count, or an object with any of count, class, agent");
-  const {
-    count = 1,
-    class: declared,
-    agent,
-  }: TreeRole = typeof given === "number" ? { count: given } : given;
-  if (count > MAX_SHAPE.agentsPerCluster) throw tooLarge(path, count);
-  checkWholeNumber(
-    typeof given === "number" ? path : `${path}.count`,
-    count,
-    1,
-    MAX_SHAPE.agentsPerCluster,
+  const role = inFullForm(given);
+  checkFields(
+    path,
+    role,
+    ROLE_FIELDS,
+    `a count, a list of keys, or an object with any of ${ROLE_FIELDS.join(", ")}`,
   );
+  const pathOf = (field: string): string => (role === given ? `${path}.${field}` : path);
+  if (role.keys !== undefined && role.count !== undefined)
+    throw new InvalidOptionError(
+      `${path}.count`,
+      role.count,
+      "no count, because there is one agent for each key",
+    );
+  const keys = role.keys === undefined ? undefined : readKeys(pathOf("keys"), role.keys);
+  const { count = keys?.length ?? 1, class: declared, agent } = role;
+  if (count > MAX_SHAPE.agentsPerCluster) throw tooLarge(path, count);
+  checkWholeNumber(pathOf("count"), count, 1, MAX_SHAPE.agentsPerCluster);
   const classes = IMPEDANCE_CLASSES.map((each) => each.name);
   if (declared !== undefined && !classes.includes(declared))
     throw new InvalidOptionError(`${path}.class`, declared, `one of ${classes.join(", ")}`);
   const usual = isRecord(agent) && "human" in agent ? "CLASS_F_HUMAN" : undefined;
-  return { name, count, ...defined({ class: declared ?? usual }) };
+  return { name, count, ...defined({ keys, class: declared ?? usual }) };
 }
 
 function tooLarge(path: string, count: number): InvalidOptionError {
-  const expected = `at most ${MAX_SHAPE.agentsPerCluster} agents in a cluster; for more, raise the group's clusters`;
+  const expected = `at most ${MAX_SHAPE.agentsPerCluster} agents in a cluster; for more, raise the group's clusters or add groups`;
   return new InvalidOptionError(path, count, expected);
 }
 

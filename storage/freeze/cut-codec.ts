@@ -43,6 +43,8 @@ export function isCut(beginning: Uint8Array): boolean {
 export const CUT_FILE_VERSION = 2;
 /** The same layout, with a table of refs in its topology. Releases that would ignore the table do not read it. */
 const VERSION_WITH_REFS = 3;
+/** The same layout, with keys in its tree or its reserved refs. Releases that would number those agents do not read it. */
+const VERSION_WITH_KEYS = 4;
 const DIGEST_AT = 32;
 const SIGNATURE_AT = 64;
 const HEADER_BYTES = 128;
@@ -132,7 +134,7 @@ export function encodeCut(cut: Cut, stored?: StoredSection): readonly Uint8Array
   }
   const header = Buffer.alloc(HEADER_BYTES);
   MAGIC.copy(header);
-  header.writeUInt32LE(cut.topology.refs ? VERSION_WITH_REFS : CUT_FILE_VERSION, 8);
+  header.writeUInt32LE(versionOf(cut), 8);
   header.writeUInt32LE(names.length, 12);
   header.writeDoubleLE(at, 16);
   digestOf([header.subarray(0, DIGEST_AT), table]).copy(header, DIGEST_AT);
@@ -321,10 +323,10 @@ function readTable(bytes: Buffer, stored: StoredSection | undefined): Sections {
   if (bytes.length < HEADER_BYTES || !isCut(bytes))
     throw new CutError("header", "this is not a frozen mesh");
   const version = bytes.readUInt32LE(8);
-  if (version !== CUT_FILE_VERSION && version !== VERSION_WITH_REFS)
+  if (version < CUT_FILE_VERSION || version > VERSION_WITH_KEYS)
     throw new CutError(
       "header",
-      `layout: expected ${CUT_FILE_VERSION} or ${VERSION_WITH_REFS}, got ${version}: it was written by another version of mesh-30k`,
+      `layout: expected ${CUT_FILE_VERSION} to ${VERSION_WITH_KEYS}, got ${version}: it was written by another version of mesh-30k`,
     );
   const count = bytes.readUInt32LE(12);
   if (count !== MIN_SECTIONS && count !== SECTIONS.length)
@@ -515,4 +517,13 @@ function digestOf(pieces: readonly Uint8Array[]): Buffer {
   const hash = createHash("sha256");
   for (const piece of pieces) hash.update(piece);
   return hash.digest();
+}
+
+/** The lowest version of the layout that describes this snapshot. */
+function versionOf({ topology: { tree = [], refs } }: Cut): number {
+  const hasKeys =
+    tree.some(({ roles }) => roles.some(({ keys }) => keys !== undefined)) ||
+    refs?.reserved?.some(([, , , first]) => typeof first === "string");
+  if (hasKeys) return VERSION_WITH_KEYS;
+  return refs === undefined ? CUT_FILE_VERSION : VERSION_WITH_REFS;
 }

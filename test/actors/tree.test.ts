@@ -25,6 +25,7 @@ const roles = {
 const STEPS = {
   who: (ctx) => [ctx.name, ctx.address, ctx.impedanceClass],
   find: (ctx, name) => ctx.find(name),
+  findAll: (ctx, name) => ctx.findAll(roles[name] ?? name),
   findExport: (ctx, name) => ctx.find(roles[name] ?? role()),
   ref: (ctx, name) => ctx.ref(name),
   spawn: (ctx, name) => ctx.spawn(roles.crunch, { name }),
@@ -195,6 +196,50 @@ test("a tree outlasts its workers and its process, next to named agents, and doe
     await expect(change).rejects.toThrow("a tree has the agents that it declares");
 });
 
+describe("a role with keys", () => {
+  const town = {
+    cab07: { agents: { gateway: 1, pump: ["p18", "p17", "7"] } },
+    cab08: { agents: { pump: { keys: ["p17"], class: "CLASS_D_GPU" } } },
+  };
+
+  test("gives each agent its key's name, also the only one", async () => {
+    const mesh = await start({ tree: town });
+    expect(
+      mesh
+        .select("pump")
+        .map((ref) => mesh.address(ref))
+        .sort(),
+    ).toEqual(["cab07/pump-7", "cab07/pump-p17", "cab07/pump-p18", "cab08/pump-p17"]);
+    expect(await run(mesh, "cab08/pump-p17", "who")).toEqual([
+      "cab08/pump-p17",
+      expect.any(String),
+      "CLASS_D_GPU",
+    ]);
+    expect(() => mesh.ref("cab07/pump-1")).toThrow("cab07/pump-p18, cab07/pump-p17");
+  });
+
+  test("findAll lists those of the agent's cluster in their order, also after a change of the tree", async () => {
+    const mesh = await start({ tree: town });
+    const found = async (agent, role) =>
+      (await run(mesh, agent, "findAll", role)).map((ref) => mesh.address(ref));
+    expect(await found("cab07/gateway", "pump")).toEqual([
+      "cab07/pump-p18",
+      "cab07/pump-p17",
+      "cab07/pump-7",
+    ]);
+    expect(await found("cab08/pump-p17", "gateway")).toEqual([]);
+    const child = await run(mesh, "cab08/pump-p17", "spawn", "probe");
+    expect(await found(child, "pump")).toEqual(["cab08/pump-p17"]);
+    await expect(found("cab07/gateway", "pmup")).rejects.toThrow(
+      "a role of the tree: gateway, pump",
+    );
+    await mesh.redeploy({
+      tree: { ...town, cab07: { agents: { pump: ["7", "p18"], gateway: 1 } } },
+    });
+    expect(await found("cab07/gateway", "pump")).toEqual(["cab07/pump-7", "cab07/pump-p18"]);
+  });
+});
+
 describe("a mistake gets its path and the fix", () => {
   const agents = { pump: 1 };
   test.each([
@@ -238,6 +283,27 @@ describe("a mistake gets its path and the fix", () => {
       { line: { agents: { pmup: 1 } } },
       /tree.line.agents.pmup: .*export const pmup.* exports gateway, pump/,
     ],
+    [
+      { line: { agents: { pump: [] } } },
+      "tree.line.agents.pump: expected a list of at least one key",
+    ],
+    [{ line: { agents: { pump: { keys: "a" } } } }, "tree.line.agents.pump.keys: expected a list"],
+    [{ line: { agents: { pump: { keys: ["a"], count: 1 } } } }, "pump.count: expected no count"],
+    [
+      { line: { agents: { pump: ["a", "b", "a"] } } },
+      /pump\[2\]: expected each key once, but .*pump\[0\]/,
+    ],
+    [{ line: { agents: { pump: [7] } } }, "write a number in quotes"],
+    ...["", "a/b", "a:b", "a,b", "a b", "a#1", "*", "a.b", "-a", "a-", "a\n", "x".repeat(65)].map(
+      (key) => [
+        { line: { agents: { pump: [key] } } },
+        "tree.line.agents.pump[0]: expected a key of at most 64 characters",
+      ],
+    ),
+    ...["big", "big-2"].map((key) => [
+      { line: { agents: { pump: ["bigger", key] } }, yard: { agents: { "pump-big": 2 } } },
+      `pump-${key} reads as an agent of the role pump-big`,
+    ]),
     [{ "line-2": { agents } }, "no part begins with a digit"],
     [{ line: { agents: { "a/b": 1 } } }, "tree.line.agents: expected names of letters"],
     [{ worker: { agents } }, "the mesh uses this one itself"],

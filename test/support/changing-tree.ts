@@ -4,6 +4,7 @@ import { fileURLToPath } from "node:url";
 
 const ROLES = ["meter", "gauge", "pump", "valve", "door", "siren"];
 const GROUPS = ["line", "lobby", "office", "yard", "lab"];
+const KEYS = ["1", "2", "3", "007", "p17", "p17-1", "p18"];
 
 /** Runs `tree-process.mjs`, and resolves with what it printed. */
 export function runTreeProcess(plan) {
@@ -28,7 +29,8 @@ export class ChangingTree {
 
   /** The option `tree`. */
   get tree() {
-    const agentsOf = (roles) => Object.fromEntries(roles.map(({ name, count }) => [name, count]));
+    const agentsOf = (roles) =>
+      Object.fromEntries(roles.map(({ name, count, keys }) => [name, keys ?? count]));
     return Object.fromEntries(
       this.#groups.map(({ name, clusters, roles }) => [
         name,
@@ -44,9 +46,11 @@ export class ChangingTree {
     const agents = new Map();
     for (const { name, clusters, roles } of this.#groups)
       for (const [c, cluster] of numbered(name, clusters).entries())
-        for (const role of roles)
-          for (const [n, own] of numbered(role.name, role.count).entries())
-            agents.set(`${role.id} ${c} ${n}`, `${cluster}/${own}`);
+        for (const { id, name: role, count, keys } of roles) {
+          const names = keys?.map((key) => `${role}-${key}`) ?? numbered(role, count);
+          for (const [n, own] of names.entries())
+            agents.set(`${id} ${c} ${keys?.[n] ?? n + 1}`, `${cluster}/${own}`);
+        }
     return agents;
   }
 
@@ -76,7 +80,9 @@ export class ChangingTree {
     const remove = (list) => list.length > 1 && list.splice(list.indexOf(this.pick(list)), 1);
     const changes = [
       (group) => (group.clusters = this.pick([1, 2, 3, 5])),
-      (group) => (this.pick(group.roles).count = this.pick([1, 2, 3])),
+      (group) =>
+        Object.assign(this.pick(group.roles), { count: this.pick([1, 2, 3]), keys: undefined }),
+      (group) => (this.pick(group.roles).keys = [...new Set([1, 2, 3].map(() => this.pick(KEYS)))]),
       (group) => group.roles.reverse(),
       () => this.#groups.reverse(),
       (group) => remove(group.roles),

@@ -84,6 +84,27 @@ describe("settle", () => {
 });
 
 describe("redeploy with a tree", () => {
+  test("a waiting operation and an agent that catches up follow their keys", async () => {
+    const mesh = await testMesh({
+      agent: { meter },
+      tree: treeOf({ meter: ["a", "b", "c", "d"] }, 1),
+      log: "silent",
+    });
+    const select = ["line/meter-b", "line/meter-d"];
+    mesh.cascade({ payload: "late", at: "in 1h" }, { select }).catch(() => {});
+    mesh.route.avoid("line/meter-c");
+    await mesh.cascade({ payload: "early", at: "in 1s" }, { catchUp: true, windowMs: 10 * MINUTE });
+    const keys = ["d", "new", "a", "c"];
+    await mesh.redeploy({
+      tree: treeOf({ meter: keys }, 1),
+      treeChanges: { removed: ["line/meter-b"] },
+    });
+    mesh.route.allow("line/meter-c");
+    await mesh.advance(61 * MINUTE);
+    const states = await Promise.all(keys.map((key) => mesh.ask(`line/meter-${key}`, "read")));
+    expect(states.map(({ value }) => value)).toEqual([["early", "late"], [], ["early"], ["early"]]);
+  });
+
   test("keeps states and refs through growth, a rename and a crash", async () => {
     const { mesh, read } = await plant();
     const [ref] = mesh.select("line-2/meter-2");

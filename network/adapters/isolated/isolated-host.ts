@@ -294,6 +294,7 @@ function contextOf(order: TurnOrder): ActorContext {
     "become",
     "passOn",
     "find",
+    "findAll",
     "ref",
     "delegate",
     "emit",
