@@ -34,6 +34,7 @@ export class Hooks {
   readonly lifecycle!: LifecycleHooks;
   readonly turns!: TurnHooks;
   readonly timings!: TurnTimings;
+  readonly partIntake!: PartIntake;
   readonly operations!: OperationTurns;
   readonly conflicts!: ConflictSink;
   readonly supervisor!: SupervisorHooks;
@@ -160,10 +161,20 @@ export interface TurnTimings {
   };
 }
 
-/** The operations on this thread. All agents of a sector share one slot for an operation. Implemented by `SectorCoordinator`. */
-export interface OperationTurns {
+/** Takes the sectors' parts of operations. Implemented by `SectorCoordinator`. */
+export interface PartIntake {
   /** Begins a sector's part: confirms it, and starts it as soon as its gate is open. */
   begin(slot: number): void;
+  /** At shutdown: leaves journaled parts to the next start, which resumes them as after a crash. */
+  leaveToJournal(): void;
+  readonly slots: {
+    /** Copies an operation's frame into custody and returns its slot; FULL when there is no space. */
+    take(ring: FrameMemory, word: number, end: number, lane: InLane): number;
+  };
+}
+
+/** The operations on this thread. All agents of a sector share one slot for an operation. Implemented by `PartTurns`. */
+export interface OperationTurns {
   /** True when the slot holds an operation of which this thread has a part. */
   has(slot: number): boolean;
   /** Whether each agent simply takes one turn: no T, `act`, earlier attempt or journal entry. */
@@ -199,14 +210,8 @@ export interface OperationTurns {
   skip(slot: number, agent: number, goesOn?: boolean, queuedMs?: number): void;
   /** The message could not be delivered to the agent, because its payload is corrupted or gone. */
   refuse(slot: number, agent: number, error: unknown): void;
-  /** At shutdown: leaves journaled parts to the next start, which resumes them as after a crash. */
-  leaveToJournal(): void;
   /** The number of the operation in `slot`, and that of its first attempt; undefined for any other message. */
   partIn(slot: number): OperationPart | undefined;
-  readonly slots: {
-    /** Copies an operation's frame into custody and returns its slot; FULL when there is no space. */
-    take(ring: FrameMemory, word: number, end: number, lane: InLane): number;
-  };
 }
 
 /** Reports conflicts to main. Implemented by `ConflictReporter`. */

@@ -249,7 +249,7 @@ export function buildComponents(
     streams.has(activation) ||
     leases.has(activation) ||
     devices?.needsRow(activation) === true ||
-    thread.sectorCoordinator.isAddressed(activation.row);
+    thread.sectorCoordinator.parts.isAddressed(activation.row);
   const rowStalls: RowStalls = new RowStalls({ ...base, suspensions, isNeeded });
   const unloader = new Unloader({ ...base, writeBehind, wakeups, loader, memory, isNeeded });
   const devices =

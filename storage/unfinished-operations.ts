@@ -111,7 +111,7 @@ export class UnfinishedOperations {
       const records =
         isOverdue && agenda.nodes === undefined ? agenda.line.after(dateMs) : undefined;
       const turn = Promise.all([isOverdue ? phased : all, records]);
-      const ended = orchestrator
+      const ended = orchestrator.resumer
         .resumePending(
           journaled,
           turn.then(() => prepared[i]),
@@ -148,7 +148,7 @@ export class UnfinishedOperations {
     const { log } = this.#ports.thread.ports;
     const { operation, kind } = gather;
     log.info({ operation, kind, sectors: shares.size }, "operation resumed");
-    this.#ports.orchestrator.resumeOperation(gather, shares, shiftMs).then(
+    this.#ports.orchestrator.resumer.resumeOperation(gather, shares, shiftMs).then(
       ({ operationId, status, ready, addressed }) =>
         log.info({ operation: operationId, kind, status, ready, addressed }, "operation ended"),
       (error) => this.#logFailure(operation, error),

@@ -13,6 +13,7 @@ import type { MistakeCode } from "../named/mistakes.ts";
 import { configureKinds } from "../named/named-agent.ts";
 import { MemoryStore } from "../named/stores/memory-store.ts";
 import { LocalWatches } from "../named/watches/local-watches.ts";
+import { addressesNamedAgents } from "../operations/orchestrator/stop-queries.ts";
 import { readOptions } from "../runtime/config/options.ts";
 import { readRemoteKinds } from "../runtime/config/remote-kinds.ts";
 import { withJoinTokens } from "../runtime/data/join-tokens.ts";
@@ -366,7 +367,7 @@ export class TestRun {
       else {
         const { view } = dispatcher;
         await driver.pass(endMs - nowMs, () => process.isDrainedBy(endMs) && !hasOpenLaters(view));
-        if (!gathers.addressesNamedAgents)
+        if (!addressesNamedAgents(gathers.all, view))
           await this.#within(deadlineMs, process.named?.stop(deadlineMs));
       }
       await this.#within(STOP_GRACE_MS, process.stopWorkers());

@@ -20,6 +20,7 @@ import { NamedClient } from "../named/client.ts";
 import type { MistakeListener } from "../named/mistakes.ts";
 import type { AgentStore } from "../named/stores/store.ts";
 import type { HubParts, LocalDevices } from "../network/devices/hub/hub.ts";
+import { countPartsDueAfter } from "../operations/orchestrator/stop-queries.ts";
 import type { Pause, Scheduler } from "../platform/scheduler.ts";
 import { isAdapter } from "../runtime/config/agent-modules.ts";
 import { planMesh } from "../runtime/config/mesh-plan.ts";
@@ -348,7 +349,7 @@ export class VirtualProcess
       dispatcher.journal?.isWaiting !== true &&
       this.isWritten &&
       dispatcher.ports.clock.nowMs() >= gathers.heldUntilMs &&
-      statusReader.inFlight() === gathers.countPartsDueAfter(endMs)
+      statusReader.inFlight() === countPartsDueAfter(gathers.all, dispatcher.view, endMs)
     );
   }
 

@@ -38,7 +38,7 @@ const MAX_UNSAMPLED = 12;
 export interface InboxParts extends ClosedMailboxesParts {
   readonly hooks: Pick<
     Hooks,
-    "cycle" | "gateway" | "inbox" | "journal" | "lifecycle" | "named" | "operations"
+    "cycle" | "gateway" | "inbox" | "journal" | "lifecycle" | "named" | "operations" | "partIntake"
   >;
   readonly cells: CellTable;
   readonly aborts: Aborts;
@@ -93,12 +93,12 @@ export class Inbox implements LocalDelivery {
 
   #take(ring: FrameMemory, word: number, end: number, lane: InLane): boolean {
     const { view, counters, ports, nowMs } = this.#thread;
-    const { operations } = this.#hooks;
+    const { partIntake } = this.#hooks;
     const { words } = ring;
     const target = Frame.target(words, word);
     const isOperation = Frame.kind(words, word) === FrameKind.OPERATION;
     const slot = isOperation
-      ? operations.slots.take(ring, word, end, lane)
+      ? partIntake.slots.take(ring, word, end, lane)
       : this.#copy(words, word, end, lane);
     if (slot === FULL) return false;
     view.custody.stamp(slot, SlotState.QUEUED, 0);
@@ -107,7 +107,7 @@ export class Inbox implements LocalDelivery {
     counters.counts[Count.IN_FLIGHT]++;
     this.#thread.touch();
     if (isOperation) {
-      operations.begin(slot);
+      partIntake.begin(slot);
     } else {
       if (this.#samples(target))
         observeHop(view.registry, target, nowMs - Frame.createdMs(ring.doubles, word));

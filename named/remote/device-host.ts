@@ -104,7 +104,7 @@ export function deviceHost(parts: DeviceHostParts): DeviceHost {
     takeReports(updates.reports);
     if (updates.members !== undefined) followMembers();
     readHeartbeats?.((batch, length) => rows.absorb(batch, length));
-    for (const row of returned) thread.sectorCoordinator.onPresent(row);
+    for (const row of returned) thread.sectorCoordinator.sender.onPresent(row);
     if (updates.isStopping) turns.beginStop();
   }
 

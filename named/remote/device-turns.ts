@@ -114,7 +114,7 @@ export class DeviceTurns implements TimerTarget {
     const { row } = activation;
     const { slot } = cell;
     activation.isLeaving = false;
-    const part = sectorCoordinator.partIn(slot);
+    const part = sectorCoordinator.parts.partIn(slot);
     const isCalled = isCallOf(payload, activation);
     if (part !== undefined && isCalled && isForEarlierAgent(activation, payload, part))
       return refuse(
@@ -141,7 +141,7 @@ export class DeviceTurns implements TimerTarget {
         "MESH_ABORTED",
         "the operation had ended or been cancelled, so the device was not sent this call",
       );
-    const isActing = part !== undefined && sectorCoordinator.isActing(slot, row);
+    const isActing = part !== undefined && sectorCoordinator.turns.isActing(slot, row);
     if (isActing) cell.remote.actedAt(undefined);
     let delivery =
       part === undefined

@@ -211,7 +211,7 @@ export class OpenMessages {
     message.sends++;
     message.sentMs = this.#thread.context.nowMs;
     message.toldUntilMs = Math.max(message.toldUntilMs, delivery.untilMs ?? 0);
-    const lostMs = part === undefined ? 0 : sectorCoordinator.lostMs(part);
+    const lostMs = part === undefined ? 0 : sectorCoordinator.acts.lostMs(part);
     let sent =
       lostMs === 0 ? delivery : { ...delivery, untilMs: (delivery.untilMs as number) - lostMs };
     if (isQueued) sent = { ...sent, queued: true };

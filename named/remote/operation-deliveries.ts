@@ -77,7 +77,7 @@ export class OperationDeliveries implements DeviceOperations {
     const shared = activation && this.#sharedOf(part);
     if (activation === undefined || shared === undefined) return;
     const { sectorCoordinator, view } = this.#thread;
-    const payload = sectorCoordinator.payloadOf(part);
+    const payload = sectorCoordinator.parts.payloadOf(part);
     const isCalled = isCallOf(payload, activation);
     // The operation selected an earlier agent in this row, so send nothing. The agent's turn refuses it.
     if (isCalled && isForEarlierAgent(activation, payload, part)) return;
@@ -187,7 +187,7 @@ export class OperationDeliveries implements DeviceOperations {
     let shared = this.#shared.get(part);
     if (shared !== undefined) return shared;
     try {
-      const { id } = this.#thread.sectorCoordinator.envelopeOf(part.slot, part.firstAgent);
+      const { id } = this.#thread.sectorCoordinator.turns.envelopeOf(part.slot, part.firstAgent);
       if (id !== this.#last.operationId) this.#last = { operationId: id, id: deliveryIdOf(id) };
       shared = { id: this.#last.id, deliveries: [] };
     } catch {

@@ -262,7 +262,7 @@ export class ActionOutcomes {
   #detachState({ activation }: Transaction, isPending: boolean): void {
     const { streams } = this.#parts;
     const { sectorCoordinator } = this.#thread;
-    activation.isPrepared &&= sectorCoordinator.isAddressed(activation.row);
+    activation.isPrepared &&= sectorCoordinator.parts.isAddressed(activation.row);
     if (!activation.isPrepared && !streams.usesState(activation)) activation.detachState(isPending);
   }
 

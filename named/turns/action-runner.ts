@@ -429,7 +429,10 @@ export class ActionRunner implements TurnSteps {
     if (typeof action === "string") transaction.action = action;
     const isOperation = this.#outcomes.frameKind(cell) === FrameKind.OPERATION;
     if (isOperation)
-      activation.isPrepared = !this.#thread.sectorCoordinator.isActing(cell.slot, activation.row);
+      activation.isPrepared = !this.#thread.sectorCoordinator.turns.isActing(
+        cell.slot,
+        activation.row,
+      );
     // Count a `prepare` and its `act` as one call.
     if (!isOperation || !activation.isPrepared) this.#observe(transaction);
     let result: unknown;

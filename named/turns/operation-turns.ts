@@ -48,7 +48,7 @@ export class OperationTurns {
     if ((activation.record?.length ?? 0) > SMALL_RECORD_BYTES) return false;
     let payload: Call;
     try {
-      payload = this.#parts.thread.sectorCoordinator.payloadOf(part) as Call;
+      payload = this.#parts.thread.sectorCoordinator.parts.payloadOf(part) as Call;
     } catch {
       // The payload cannot be read. Leave it to the agent's turn to report that.
       return false;
@@ -80,7 +80,7 @@ export class OperationTurns {
    * shares `#admit` with the preparation before T, so that V8 has already optimized that code at the first T.
    */
   actAtOnce(steps: TurnSteps, activation: Activation, payload: Call, cell: AgentCell): TurnResult {
-    const { part } = this.#parts.thread.sectorCoordinator.batch;
+    const { part } = this.#parts.thread.sectorCoordinator.acts.batch;
     if (part === undefined) return undefined;
     const shared = this.#shared(payload);
     if (!this.#admit(part, activation, shared)) return undefined;
@@ -131,7 +131,7 @@ export class OperationTurns {
   run(steps: TurnSteps, transaction: Transaction, message: Call): TurnResult {
     const { activation, kind, cell } = transaction;
     const { sectorCoordinator, view } = this.#parts.thread;
-    const part = sectorCoordinator.partIn(cell.slot) as SectorOperation;
+    const part = sectorCoordinator.parts.partIn(cell.slot) as SectorOperation;
     const shared = this.#shared(message);
     this.open(transaction, message);
     if (isNewerThanList(activation, shared, part))
@@ -203,7 +203,7 @@ export class OperationTurns {
     action: Action,
     args: readonly unknown[],
   ): TurnResult {
-    const { batch } = this.#parts.thread.sectorCoordinator;
+    const { batch } = this.#parts.thread.sectorCoordinator.acts;
     const ctx = new ActionContext(this.#parts, transaction);
     if (batch.part === undefined || transaction.activation.record === undefined)
       return steps.runStep(transaction, call, stepOf(action, ctx, args));

@@ -135,7 +135,9 @@ export class RunTurns {
       return this.#outcomes.read(activation, cell, ready(statusOfOpen(own)));
     // In a timed operation, do nothing in the turn before T. The run continues in the turn at T.
     const part =
-      frameKind === FrameKind.OPERATION ? thread.sectorCoordinator.partIn(cell.slot) : undefined;
+      frameKind === FrameKind.OPERATION
+        ? thread.sectorCoordinator.parts.partIn(cell.slot)
+        : undefined;
     return part?.holds && !part.isActing(activation.row - part.firstAgent) ? undefined : NO_RUN;
   }
 

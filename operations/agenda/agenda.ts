@@ -11,7 +11,8 @@ import { OperationEntry, type OperationResult } from "../orchestrator/operation-
 import { STOPPED_BUT_STORED } from "../orchestrator/operation-ports.ts";
 import type { RecoveredAttempt } from "../orchestrator/operation-record.ts";
 import { differenceOf } from "../orchestrator/operation-request.ts";
-import type { Orchestrator, OrchestratorPorts } from "../orchestrator/orchestrator.ts";
+import type { Orchestrator } from "../orchestrator/orchestrator.ts";
+import type { OrchestratorPorts } from "../orchestrator/orchestrator-ports.ts";
 import {
   type AgendaRecord,
   askedOf,

@@ -142,7 +142,7 @@ export class RecordKeeping implements OperationObserver {
       if (record?.phase !== "begun" || entry.phase !== "running") continue;
       // The journal could not tell its later classes from the passes of catching up.
       if (record.request.strategy === "priority-first" || entry.controller.signal.aborted) continue;
-      const skipped = entry.gathers.flatMap((gather) => gathers.skippedSoFar(gather));
+      const skipped = entry.gathers.flatMap((gather) => gathers.unreported.skippedSoFar(gather));
       catchUp.note(record, [], this.#unnoted(entry, skipped));
       const current = store.recordOf(record.request) as AgendaRecord;
       if (current.missing === undefined) continue;

@@ -10,7 +10,7 @@ import type {
   Telemetry,
 } from "../../platform/logging/telemetry.ts";
 import type { Gather, GatherEnd } from "../orchestrator/gather.ts";
-import type { GatherWatcher } from "../orchestrator/scatter-gather.ts";
+import type { GatherWatcher } from "../orchestrator/gather-ports.ts";
 import { slowestPaths, type TierRecord, tiersOf } from "./operation-tiers.ts";
 
 /** Span limits per operation. The slowest agents get spans, and their sectors and clusters take precedence. */

@@ -3,7 +3,7 @@ import type { EndedOperation, Live } from "../../api/services/live-api.ts";
 import type { RecordedOperation } from "../../api/services/trace-api.ts";
 import type { OperationEntry } from "../../coordination/conflicts/conflict-entry.ts";
 import type { Gather } from "../orchestrator/gather.ts";
-import type { GatherWatcher } from "../orchestrator/scatter-gather.ts";
+import type { GatherWatcher } from "../orchestrator/gather-ports.ts";
 
 /** Default and maximum number of operations listed. */
 const DEFAULT_LIMIT = 50;

@@ -10,6 +10,7 @@ import { HELD, SKIPPED } from "../../mailbox/journal-entry.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { wallOffsetMs } from "../../platform/clock.ts";
 import { countEarlier } from "./gather.ts";
+import type { GatherRelay, UnconfirmedEnd } from "./gather-ports.ts";
 import {
   dueMsOf,
   hasLapsed,
@@ -22,7 +23,6 @@ import {
 } from "./operation-record.ts";
 import { outsideRecordOf, restoreClocks, withPresentRows } from "./outside-record.ts";
 import type { DeviceLists } from "./place-devices.ts";
-import type { GatherRelay, UnconfirmedEnd } from "./scatter-gather.ts";
 
 /** Delay before retrying an entry for which the journal had no space, ms. */
 export const RETRY_MS = 1;

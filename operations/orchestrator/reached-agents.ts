@@ -3,7 +3,8 @@ import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { aheadMsOf, OperationFlag } from "../../mailbox/operation-frame.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 import type { Gather, GatherEnd } from "./gather.ts";
-import type { GatherWatcher, ScatterGather } from "./scatter-gather.ts";
+import type { GatherWatcher } from "./gather-ports.ts";
+import type { ScatterGather } from "./scatter-gather.ts";
 
 /**
  * For each agent, the latest operation that has reached it and may have changed it. A retry or a missed operation must not follow

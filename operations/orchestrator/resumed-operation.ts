@@ -4,9 +4,9 @@ import { defined } from "../../coordination/primitives/values.ts";
 import { aheadMsOf, OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { PayloadCodec } from "../../mailbox/values/payload.ts";
 import type { Gather, GatherPlan, SectorShare } from "./gather.ts";
+import type { GatherAbout } from "./gather-ports.ts";
 import type { Attempt } from "./operation-attempt.ts";
 import { planGather } from "./operation-plan.ts";
-import type { GatherAbout } from "./scatter-gather.ts";
 
 /** Serializes a running operation for a cut. `payload` is the encoded bytes that its sectors read. */
 export function carriedGather(

@@ -1,48 +1,37 @@
 import type { CellTable } from "../../actors/cell/cell-table.ts";
 import type { Outbox } from "../../actors/sending/outbox.ts";
-import { digestOf, markPayloadEnded, operationIdOf } from "../../actors/sending/shared-payloads.ts";
+import { markPayloadEnded, operationIdOf } from "../../actors/sending/shared-payloads.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { idRange } from "../../actors/thread/epoch-ids.ts";
 import { GateState, type OperationTimes } from "../../actors/thread/wave-gate.ts";
-import { MeshError, PayloadTooLargeError } from "../../api/actor/errors.ts";
+import { MeshError } from "../../api/actor/errors.ts";
 import type { CutGather } from "../../api/mesh/cut.ts";
 import { MARK_ACTED, markIn } from "../../coordination/registry/operation-mark.ts";
-import { coordinatorOf, isNamedRow } from "../../coordination/topology/topology.ts";
-import { FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
+import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
-import { writeHeader } from "../../mailbox/header.ts";
-import { Count, SLOT_AUX, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import {
   aheadMsOf,
-  OPERATION_CLOSE_F64,
-  OPERATION_DIGEST,
-  OPERATION_FLAGS,
-  OPERATION_GATE,
-  OPERATION_MAP,
-  OPERATION_READY_BY_F64,
-  OPERATION_REQUIRES_HIGH,
-  OPERATION_REQUIRES_LOW,
-  OPERATION_ROOT_F64,
-  OPERATION_WEIGHT_F64,
   OperationFlag,
   REPORT_FLAGS,
   ReportFlag,
 } from "../../mailbox/operation-frame.ts";
-import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
+import type { FrameMemory } from "../../mailbox/ring.ts";
 import { wallOffsetMs } from "../../platform/clock.ts";
-import { CustodyReader } from "../sector/custody-reader.ts";
 import { PendingActs } from "../sector/pending-acts.ts";
-import { operationBytes, type SectorOperation } from "../sector/sector-operation.ts";
-import { ProgressMap } from "../sector/sector-progress.ts";
 import { AgentValues } from "./agent-values.ts";
-import {
-  Gather,
-  type GatherCounts,
-  type GatherEnd,
-  type GatherPlan,
-  SectorShare,
-} from "./gather.ts";
+import { Gather, type GatherEnd, type GatherPlan, type SectorShare } from "./gather.ts";
+import type {
+  GatherAbout,
+  GatherListener,
+  GatherRelay,
+  GatherWatcher,
+  UnconfirmedEnd,
+} from "./gather-ports.ts";
 import { carriedGather } from "./resumed-operation.ts";
+import { SectorFrames } from "./sector-frames.ts";
+import { sharesOf } from "./sector-shares.ts";
+import { UnreportedProgress } from "./unreported-progress.ts";
 import { isWaiting } from "./waiting.ts";
 
 /** Time after the deadline for the sectors' reports to arrive, ms. */
@@ -62,91 +51,21 @@ const LAST_EFFECTS_MS = 1000;
 /** The least difference that a date can have, with some room, ms. */
 const START_STEP_MS = 0.001;
 
-/** Delay before retrying frames whose lane was full, ms. */
-const RETRY_MS = 1;
-
-/** Receives the progress of one operation. */
-export interface GatherListener {
-  /** What another process needs, besides the plan, to resume the operation. Without it, it is not resumed. */
-  readonly about?: GatherAbout;
-  /** A sector has reported. */
-  onReport?(gather: Gather): void;
-  onEnd(gather: Gather, end: GatherEnd): void;
-  /** Raw report frames and (`onValue`) agents' answers, for listeners that forward them. */
-  onFrame?(sector: number, ring: FrameMemory, word: number): void;
-  onValue?(agent: number, trinary: number, value: unknown): void;
-}
-
-/** Relays operations to sectors on other nodes. */
-export interface GatherRelay {
-  /** An operation begins; `about` is undefined if no other node should take it over. */
-  began(gather: Gather, about: GatherAbout | undefined): void;
-  /** Sends a sector its part; false if the sector's host is unknown. */
-  send(gather: Gather, share: SectorShare): boolean;
-  /** Completes the progress of a local sector's part; false if the sector cannot take it yet. */
-  admit(gather: Gather, share: SectorShare): boolean;
-  /** The operation's T has moved. */
-  timesMoved(gather: Gather): void;
-  /** The operation is cancelled, and its sectors are to report the agents for which that came too late. */
-  withdrawn(gather: Gather): void;
-  /** True if it keeps a local sector's report, and passes it to `countReport` once no takeover can undo its acts. */
-  deferReport(gather: Gather, sector: number, ring: FrameMemory, word: number): boolean;
-  /** Whether no takeover can undo the acts that this node has run so far. */
-  isCommitted(gather: Gather): boolean;
-  /** How much later than on one node the operation's reports may arrive, ms. */
-  reportDelayMs(gather: Gather): number;
-  /** The longest measured round trip to another node, ms. */
-  readonly roundTripMs: number;
-  /** Whether this node was declared dead after the operation began, so that another node may have resumed it. */
-  isSuperseded(gather: Gather): boolean;
-  /** Whether another node may be taking over from this one right now. */
-  readonly lacksLease: boolean;
-  ended(gather: Gather, end: GatherEnd): void;
-  /** Undefined unless another node may still resume the ended operation whose first attempt has this number. */
-  unconfirmedEndOf(root: number): UnconfirmedEnd | undefined;
-}
-
-/** The end of a journaled operation, while other nodes may not know of it. */
-export interface UnconfirmedEnd {
-  readonly messageId: string;
-  /** Resolves when no node can send the operation to an agent any more. */
-  readonly confirmed: Promise<void>;
-}
-
-/** The settings by which an operation's result is judged. */
-export type GatherAbout = Pick<CutGather, "kind" | "windowMs" | "thresholds" | "next" | "leftOut">;
-
-/** Observes the start and end of all operations. */
-export interface GatherWatcher {
-  began?(gather: Gather): void;
-  /** Called while the operation's gate can still be read. */
-  ended(gather: Gather, end: GatherEnd): void;
-}
-
-/** One sector's part of an operation, waiting to be sent. */
-interface SectorFrame {
-  readonly gather: Gather;
-  readonly share: SectorShare;
-}
-
 /**
  * The orchestrator's side of scatter-gather. The payload is encoded and hashed once, and held in main's custody. Each
  * sector gets one frame with a bitmap of its addressed agents, and answers with reports.
  */
 export class ScatterGather {
   readonly #thread: ThreadContext;
-  readonly #outbox: Outbox;
+  readonly #frames: SectorFrames;
+  readonly unreported: UnreportedProgress;
   readonly #gathers = new Map<number, { gather: Gather; listener: GatherListener }>();
   /** Finished cascade phases whose next phase has not begun, by the number of their first attempt. */
   readonly #before = new Map<number, { gather: Gather; about: GatherAbout }>();
-  /** Frames that wait for space in their lanes, oldest first. */
-  #waiting: SectorFrame[] = [];
-  #retryTimer = 0;
   #operation = 0;
   /** Returns undefined on a mesh of one node. */
   readonly #relay: () => GatherRelay | undefined;
   readonly #watchers: GatherWatcher[] = [];
-  readonly #heldActs: PendingActs;
   #heldUntilMs = 0;
   #lastStartMs = 0;
 
@@ -158,8 +77,10 @@ export class ScatterGather {
   ) {
     this.#relay = relay;
     this.#thread = thread;
-    this.#outbox = outbox;
-    this.#heldActs = new PendingActs(thread, cells);
+    const isRunning = ({ operation }: Gather): boolean => this.#gathers.has(operation);
+    this.#frames = new SectorFrames({ thread, outbox, relay, isRunning });
+    const pendingActs = new PendingActs(thread, cells);
+    this.unreported = new UnreportedProgress({ thread, relay, pendingActs });
   }
 
   /** Reports all later operations to `watcher`. */
@@ -190,41 +111,9 @@ export class ScatterGather {
     return base + offset + ++this.#operation;
   }
 
-  /** Groups agents (distinct indices) by sector. Those in `ready` were READY earlier, and have yet to act. */
+  /** See {@link sharesOf}. */
   sharesOf(agents: Int32Array, ready: readonly number[] = []): Map<number, SectorShare> {
-    const shares = this.#addressing(agents);
-    const { agentsPerSector } = this.#thread.view.topology;
-    for (const agent of ready) {
-      const share = shares.get(Math.floor(agent / agentsPerSector));
-      share?.note(ProgressMap.DONE, agent % agentsPerSector);
-      if (share !== undefined) share.carried = true;
-    }
-    return shares;
-  }
-
-  #addressing(agents: Int32Array): Map<number, SectorShare> {
-    const { agentsPerSector, sectors, agents: all } = this.#thread.view.topology;
-    const shares = new Map<number, SectorShare>();
-    if (agents.length === all) {
-      for (let sector = 0; sector < sectors; sector++) {
-        const share = new SectorShare(sector, agentsPerSector);
-        share.addAll(agentsPerSector);
-        shares.set(sector, share);
-      }
-      return shares;
-    }
-    let share: SectorShare | undefined;
-    for (let i = 0; i < agents.length; i++) {
-      const agent = agents[i];
-      const sector = Math.floor(agent / agentsPerSector);
-      if (share?.sector !== sector) share = shares.get(sector);
-      if (share === undefined) {
-        share = new SectorShare(sector, agentsPerSector);
-        shares.set(sector, share);
-      }
-      share.add(agent - sector * agentsPerSector);
-    }
-    return shares;
+    return sharesOf(this.#thread.view.topology, agents, ready);
   }
 
   /**
@@ -238,7 +127,7 @@ export class ScatterGather {
     listener: GatherListener,
   ): Gather {
     const { wheel, view } = this.#thread;
-    const held = this.#hold(plan, operation);
+    const held = this.#frames.storePayload(plan, operation);
     const gate = view.gates.take(operation, plan.threshold);
     if (gate < 0) {
       this.#thread.giveBack(held.slot);
@@ -251,12 +140,12 @@ export class ScatterGather {
     this.#gathers.set(operation, { gather, listener });
     this.#keepHiddenClasses(gather, held);
     this.#setTimeout(gather, 0);
-    for (const share of shares.values())
-      if (!share.final && !share.sent) this.#waiting.push({ gather, share });
     for (const watcher of this.#watchers) watcher.began?.(gather);
     this.#relay()?.began(gather, listener.about);
-    this.#sendWaiting();
-    this.#thread.nudge();
+    this.#frames.send(
+      gather,
+      [...shares.values()].filter((share) => !share.final && !share.sent),
+    );
     // All agents were skipped or had reported earlier. End in a later tick: the caller has no `gather` yet.
     if (gather.complete)
       wheel.schedule(this.#thread.nowMs, { onTimer: () => this.#finishAfterEffects(gather) }, 0);
@@ -343,119 +232,11 @@ export class ScatterGather {
     return [...before, ...out];
   }
 
-  /** Encodes the payload into main's custody, once for all, with its hash. */
-  #hold({ payload, facts }: GatherPlan, operation: number): { slot: number; digest: Int32Array } {
-    const { codec, view, plan } = this.#thread;
-    const { custody } = view;
-    codec.check(payload, "payload");
-    const length = codec.encode([payload, facts]);
-    if (length > plan.maxPayloadBytes) throw new PayloadTooLargeError(length, plan.maxPayloadBytes);
-    const slot = custody.allocate(FRAME_BYTES + length, true);
-    if (slot === FULL)
-      throw new MeshError("MESH_CUSTODY_FULL", "too many operations hold their payloads at once");
-    const digest = digestOf(codec.bytes.subarray(0, length));
-    codec.copyTo(custody, Frame.data(slot + SLOT_FRAME), length);
-    custody.describe(slot, view.topology.orchestrator, -1, 0);
-    custody.words[slot + SLOT_AUX] = 1;
-    Frame.setPayload(custody.words, slot + SLOT_FRAME, length);
-    // Mix in the operation: a later one may reuse the slot with the same bytes.
-    Frame.setHash(custody.words, slot + SLOT_FRAME, digest[0] ^ operation);
-    custody.stamp(slot, SlotState.PAYLOAD, 0);
-    return { slot, digest };
-  }
-
-  /** Sends waiting frames, in order for each lane. A frame whose lane is full keeps waiting until its deadline. */
-  #sendWaiting(): void {
-    const { view, wheel, nowMs } = this.#thread;
-    const full = new Set<number>();
-    const kept: SectorFrame[] = [];
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const frame of waiting) {
-      const { gather, share } = frame;
-      if (!this.#gathers.has(gather.operation)) continue;
-      // Its agents are TRANSIT, as they would be if the sector did not answer.
-      if (gather.plan.deadlineMs <= nowMs) continue;
-      const thread = view.placement[coordinatorOf(view.topology, share.sector)];
-      if (thread === 0) {
-        if (this.#relay()?.send(gather, share) !== true) kept.push(frame);
-      } else if (this.#relay()?.admit(gather, share) === false) kept.push(frame);
-      else if (full.has(thread) || !this.#send(gather, share, thread)) {
-        full.add(thread);
-        kept.push(frame);
-      }
-    }
-    this.#waiting = kept;
-    if (kept.length === 0 || this.#retryTimer !== 0) return;
-    const retry = (): void => {
-      this.#retryTimer = 0;
-      this.#sendWaiting();
-    };
-    this.#retryTimer = wheel.schedule(nowMs + RETRY_MS, { onTimer: retry }, 0);
-  }
-
   /** Resends a sector's part to its current host, with the progress reported so far. */
   resend(gather: Gather, share: SectorShare): void {
     if (!this.#gathers.has(gather.operation) || share.final) return;
     share.beginElsewhere();
-    this.#waiting.push({ gather, share });
-    this.#sendWaiting();
-    this.#thread.nudge();
-  }
-
-  /** False if the lane is full. */
-  #send(gather: Gather, share: SectorShare, thread: number): boolean {
-    const { view, counters } = this.#thread;
-    const { topology, custody } = view;
-    const { plan } = gather;
-    const isCopied = (plan.flags & OperationFlag.JOURNALED) !== 0 && this.#relay() !== undefined;
-    const flags =
-      plan.flags |
-      (share.carried ? OperationFlag.CARRIED : 0) |
-      (share.mayRepeat ? OperationFlag.MAY_REPEAT : 0) |
-      (isCopied ? OperationFlag.RELAYED : 0);
-    const plain = operationBytes(topology.agentsPerSector);
-    const bytes = share.carried ? plain + share.maps.byteLength : plain;
-    // A sector must get overdue operations in the order of their T.
-    const isUrgent = plan.priority === 3 && (plan.flags & OperationFlag.OVERDUE) === 0;
-    const lanes = isUrgent ? view.lanes.urgentTo : view.lanes.bulkTo;
-    const lane = lanes[thread];
-    const word = lane?.tryClaim(bytes) ?? FULL;
-    if (lane === undefined || word === FULL) return false;
-    const { words, doubles } = lane.draft;
-    writeHeader(words, doubles, word, bytes, {
-      kind: FrameKind.OPERATION,
-      priority: plan.priority,
-      flags:
-        FrameFlag.REFERENCE |
-        (plan.facts.context === undefined ? 0 : FrameFlag.TRACED) |
-        ((flags & OperationFlag.MAY_REPEAT) === 0 ? 0 : FrameFlag.REDELIVERED),
-      target: coordinatorOf(topology, share.sector),
-      source: topology.orchestrator,
-      operation: gather.operation,
-      sequence: this.#outbox.nextSequence(),
-      createdMs: plan.createdMs,
-      deadlineMs: plan.deadlineMs,
-      release: plan.arrivalMs,
-      payload: gather.payload,
-      hash: Frame.hash(custody.words, gather.payload + SLOT_FRAME),
-    });
-    const at = word >>> 1;
-    doubles[at + OPERATION_CLOSE_F64] = plan.closeMs;
-    doubles[at + OPERATION_READY_BY_F64] = plan.readyBy;
-    doubles[at + OPERATION_WEIGHT_F64] = plan.facts.payloadWeight;
-    doubles[at + OPERATION_ROOT_F64] = plan.root ?? gather.operation;
-    words[word + OPERATION_FLAGS] = flags;
-    words[word + OPERATION_GATE] = gather.gate;
-    words[word + OPERATION_REQUIRES_LOW] = plan.requiresLow;
-    words[word + OPERATION_REQUIRES_HIGH] = plan.requiresHigh;
-    words.set(gather.digest, word + OPERATION_DIGEST);
-    words.set(share.map, word + OPERATION_MAP);
-    if (share.carried) words.set(share.maps, word + (plain >>> 2));
-    share.sent = true;
-    counters.counts[Count.SENT]++;
-    this.#thread.dirty = true;
-    return true;
+    this.#frames.send(gather, [share]);
   }
 
   /** Handles an ACK frame: the progress report of a sector on this node. */
@@ -551,7 +332,7 @@ export class ScatterGather {
     if (!this.#gathers.has(gather.operation)) return;
     const state = this.#thread.view.gates.state(gather.gate, gather.operation);
     if (state === GateState.WITHDRAWN) {
-      this.#hedge(gather);
+      this.unreported.complete(gather);
       this.end(gather, "aborted");
     } else this.end(gather, state === GateState.FAILED ? "gate-failed" : end);
   }
@@ -606,34 +387,6 @@ export class ScatterGather {
     this.#thread.nudge();
   }
 
-  /**
-   * Whether an unfinished operation goes to a named agent. It addresses the agent's row, so it can be resumed only if a stop
-   * leaves that agent in the journal.
-   */
-  get addressesNamedAgents(): boolean {
-    const { topology } = this.#thread.view;
-    for (const { shares } of this.all)
-      for (const share of shares.values())
-        for (let bit = 0; bit < share.agents; bit++)
-          if (share.addresses(bit) && isNamedRow(topology, share.sector * share.agents + bit))
-            return true;
-    return false;
-  }
-
-  /** The parts on this node's workers of the operations whose T is after `ms` of the mesh clock. */
-  countPartsDueAfter(ms: number): number {
-    const { placement, topology } = this.#thread.view;
-    // After a takeover, the resumed operation and the lost node's relayed one share this node's parts.
-    const parts = new Set<string>();
-    for (const { plan, shares } of this.all) {
-      if (plan.arrivalMs <= ms) continue;
-      for (const { sector, sent, final } of shares.values())
-        if (sent && !final && placement[coordinatorOf(topology, sector)] !== 0)
-          parts.add(`${plan.facts.messageId} ${sector}`);
-    }
-    return parts.size;
-  }
-
   /** Ends an operation with its current results; unsent messages are not sent. Idempotent. */
   end(gather: Gather, end: GatherEnd): void {
     const entry = this.#gathers.get(gather.operation);
@@ -647,7 +400,7 @@ export class ScatterGather {
     }
     // After the gate has closed, so that no act begins that this does not know of.
     this.#noteActsAhead(gather);
-    if (end === "timeout") this.#hedge(gather);
+    if (end === "timeout") this.unreported.complete(gather);
     for (const watcher of this.#watchers) watcher.ended(gather, end);
     this.#relay()?.ended(gather, end);
     const { about } = entry.listener;
@@ -681,54 +434,6 @@ export class ScatterGather {
       "MESH_NODES_APART",
       `this node has lost its lease, so another node may have continued the operation ${operationIdOf(gather.plan.facts)}; see history for its result before you repeat it`,
     );
-  }
-
-  /** Reads progress from custody for sectors that have not reported because their threads hang or are down. */
-  #hedge(gather: Gather): void {
-    if (gather.cancelled !== undefined || this.#relay()?.isCommitted(gather) !== false)
-      for (const part of this.#unreportedParts(gather, "committed")) gather.hedge(part);
-    gather.giveUpHeld((agent) => this.#heldActs.has(agent));
-  }
-
-  /** An operation's counts for display, with what this node's sectors have done since their last reports. */
-  countsSoFar(gather: Gather): Pick<GatherCounts, "ready" | "conflict"> {
-    let { ready, conflict } = gather.counts;
-    for (const part of this.#unreportedParts(gather, "latest")) {
-      const reported = gather.shares.get(part.sector);
-      if (reported === undefined || reported.final) continue;
-      // A copy, because the sector's thread is still writing.
-      const current = new SectorShare(reported.sector, reported.agents);
-      current.hedge(part);
-      const added = (map: number): number => current.count(map) - reported.count(map);
-      conflict += added(ProgressMap.CONFLICT);
-      ready += added(ProgressMap.DONE) - added(ProgressMap.CONFLICT) - added(ProgressMap.FAILED);
-    }
-    return { ready, conflict };
-  }
-
-  /** The agents that the sectors have skipped so far. A sector that waits for one agent has not reported the others yet. */
-  skippedSoFar(gather: Gather): number[] {
-    const shares = new Map(gather.shares);
-    for (const part of this.#unreportedParts(gather, "committed")) {
-      const reported = shares.get(part.sector);
-      if (reported === undefined || reported.final) continue;
-      const current = new SectorShare(reported.sector, reported.agents);
-      current.hedge(part);
-      shares.set(part.sector, current);
-    }
-    return [...shares.values()].flatMap((share) => share.skippedRows());
-  }
-
-  /** The operation's parts in the custody of the threads that still owe a final report. */
-  *#unreportedParts(gather: Gather, progress: "committed" | "latest"): Iterable<SectorOperation> {
-    const { view, plan } = this.#thread;
-    const silent = new Set<number>();
-    for (const share of gather.shares.values())
-      if (!share.final) silent.add(view.placement[coordinatorOf(view.topology, share.sector)]);
-    for (const thread of silent) {
-      for (const part of new CustodyReader(plan, view.topology, thread).parts(progress))
-        if (part.operation === gather.operation) yield part;
-    }
   }
 
   /** Cancels operations whose T has not come; their callers get `reason`. */

@@ -223,7 +223,10 @@ export function openIngress(
       const needs = options?.requiresCapabilities ?? [];
       const request = requestOf("broadcast", options, options?.select, needs);
       return runAdmitted("mesh broadcast", request, (leftMs) =>
-        orchestrator.broadcast(message, modes.withScaledTimeout(within(options, leftMs), USUAL_MS)),
+        orchestrator.broadcaster.broadcast(
+          message,
+          modes.withScaledTimeout(within(options, leftMs), USUAL_MS),
+        ),
       );
     },
 

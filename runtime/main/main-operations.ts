@@ -18,10 +18,8 @@ import { KpiRecorder } from "../../operations/orchestrator/kpi-recorder.ts";
 import type { MeshRoutes } from "../../operations/orchestrator/mesh-routes.ts";
 import { OpenOperations } from "../../operations/orchestrator/open-operations.ts";
 import { OperationJournal } from "../../operations/orchestrator/operation-journal.ts";
-import {
-  Orchestrator,
-  type OrchestratorPorts,
-} from "../../operations/orchestrator/orchestrator.ts";
+import { Orchestrator } from "../../operations/orchestrator/orchestrator.ts";
+import type { OrchestratorPorts } from "../../operations/orchestrator/orchestrator-ports.ts";
 import { ReachedAgents } from "../../operations/orchestrator/reached-agents.ts";
 import { Resends } from "../../operations/orchestrator/resends.ts";
 import type { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";

@@ -206,7 +206,7 @@ async function serve(task: WorkerTask): Promise<WorkerEnd> {
   const isStopped = (): boolean => Atomics.load(control, CONTROL_COMMAND) === Command.STOP;
   if (task.warmUpGate !== undefined) {
     const gate = task.warmUpGate;
-    const isOver = (): boolean => dispatcher.sectorCoordinator.size > 0 || isStopped();
+    const isOver = (): boolean => dispatcher.sectorCoordinator.parts.size > 0 || isStopped();
     const begin = async (): Promise<void> => {
       // Not awaited, because the gate may open meanwhile.
       if (!isOpen(gate)) shrinkHeapIfIdle(dispatcher, () => isOver() || isOpen(gate));

@@ -161,14 +161,16 @@ export class ConflictReporter implements ConflictSink {
 
   #operationOf(slot: number, agent: number): OperationFacts | undefined {
     const { view } = this.#parts.thread;
-    if (!this.#parts.sectorCoordinator.has(slot)) return undefined;
+    if (!this.#parts.sectorCoordinator.turns.has(slot)) return undefined;
     try {
       const facts = this.#parts.payloads.factsAt(view.custody.words, slot + SLOT_FRAME);
       const { messageId, causationId, requiresCapabilities } = facts;
       return { causationId, operationId: messageId, requires: requiresCapabilities };
     } catch {
       // The payload is corrupted, and the ids are part of it.
-      const { operation } = this.#parts.sectorCoordinator.partIn(slot) ?? { operation: agent };
+      const { operation } = this.#parts.sectorCoordinator.parts.partIn(slot) ?? {
+        operation: agent,
+      };
       return { causationId: "", operationId: `operation ${operation}`, requires: [] };
     }
   }

@@ -164,7 +164,7 @@ test("an agent that is READY only after the final report is not logged as an act
     await new Promise(setImmediate);
   }
   settle();
-  expect([gather.counts.ready, acts, worker.sectorCoordinator.size]).toEqual([0, 0, 0]);
+  expect([gather.counts.ready, acts, worker.sectorCoordinator.parts.size]).toEqual([0, 0, 0]);
   expect(warnings).toEqual([]);
 });
 

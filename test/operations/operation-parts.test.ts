@@ -214,7 +214,7 @@ describe("time", () => {
     threads.settle();
     expect(acts).toEqual([0, 1, 2, 4, 5, 6, 7]);
     expect(ends).toEqual(["reported"]);
-    expect(worker.sectorCoordinator.size).toBe(0);
+    expect(worker.sectorCoordinator.parts.size).toBe(0);
   });
 
   test("a READY agent whose sector has no owner at T acts in the next attempt without being asked again", async () => {
@@ -260,7 +260,7 @@ describe("time", () => {
     threads.settle();
     threads.gathers.end(gather, "aborted");
     threads.settle();
-    expect(worker.sectorCoordinator.size).toBe(0);
+    expect(worker.sectorCoordinator.parts.size).toBe(0);
     // After their send times, but before the deadline that would stop them anyway.
     clock.nowMs = arrivalMs - 50;
     threads.settle();
@@ -269,7 +269,7 @@ describe("time", () => {
     threads.settle();
     expect(ends).toEqual(["aborted"]);
     expect(turns).toBe(0);
-    expect(worker.sectorCoordinator.size).toBe(0);
+    expect(worker.sectorCoordinator.parts.size).toBe(0);
   });
 });
 
@@ -309,7 +309,7 @@ test.each([
     expect(asked.toSorted()).toEqual([...ALL]);
     expect(acts).toHaveLength(acted);
     expect(acts).not.toContain(slow);
-    expect(worker.sectorCoordinator.size).toBe(0);
+    expect(worker.sectorCoordinator.parts.size).toBe(0);
   },
 );
 
@@ -337,7 +337,7 @@ test("a READY agent that is busy at T does not act if the abort comes before it 
   await new Promise(setImmediate);
   threads.settle();
   expect(acts.toSorted()).toEqual([0, 1, 3, 4, 5, 6, 7]);
-  expect(worker.sectorCoordinator.size).toBe(0);
+  expect(worker.sectorCoordinator.parts.size).toBe(0);
 });
 
 test("an operation aborted before T ends once no agent is working on it", async () => {
@@ -359,11 +359,11 @@ test("an operation aborted before T ends once no agent is working on it", async 
   expect(gather.counts.acted).toBe(0);
   threads.gathers.end(gather, "aborted");
   threads.settle();
-  expect(worker.sectorCoordinator.size).toBe(1);
+  expect(worker.sectorCoordinator.parts.size).toBe(1);
   finish();
   await new Promise(setImmediate);
   threads.settle();
-  expect(worker.sectorCoordinator.size).toBe(0);
+  expect(worker.sectorCoordinator.parts.size).toBe(0);
 });
 
 test.each([

@@ -43,7 +43,7 @@ export function readCall(thread: NamedThread, entry: MessageEntry): WaitingCall 
     const memory = isOverflowed(entry) ? overflow.read(entry) : view.custody;
     const word = (isOverflowed(entry) ? 0 : entry) + SLOT_FRAME;
     const kind = frameKind(overflow.typeOf(entry));
-    const part = kind === FrameKind.OPERATION ? sectorCoordinator.partIn(entry) : undefined;
+    const part = kind === FrameKind.OPERATION ? sectorCoordinator.parts.partIn(entry) : undefined;
     const payload = payloadReader.decodeAt(memory.words, memory.bytes, word);
     if (!isCall(payload)) return undefined;
     const shared = part && sharedCall(payload);
@@ -144,9 +144,9 @@ export function answerWaiting(
 export function withdrawGroupCalls(thread: NamedThread, row: number, origin: string): void {
   const { mailboxes, sectorCoordinator, context } = thread;
   for (const entry of entriesOf(thread, row)) {
-    if (!sectorCoordinator.has(entry) || readCall(thread, entry)?.origin !== origin) continue;
+    if (!sectorCoordinator.turns.has(entry) || readCall(thread, entry)?.origin !== origin) continue;
     mailboxes.remove(row, (each) => each === entry);
-    sectorCoordinator.skip(entry, row);
+    sectorCoordinator.turns.skip(entry, row);
     context.touch();
     context.nudge();
   }

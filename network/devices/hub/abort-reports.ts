@@ -4,7 +4,7 @@ import type { MeshEvents } from "../../../api/mesh/mesh-events.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import type { KindSelections } from "../../../named/groups/kind-selections.ts";
 import type { Gather, GatherEnd } from "../../../operations/orchestrator/gather.ts";
-import type { GatherWatcher } from "../../../operations/orchestrator/scatter-gather.ts";
+import type { GatherWatcher } from "../../../operations/orchestrator/gather-ports.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";

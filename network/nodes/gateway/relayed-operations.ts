@@ -20,9 +20,9 @@ import {
 import type {
   GatherAbout,
   GatherRelay,
-  ScatterGather,
   UnconfirmedEnd,
-} from "../../../operations/orchestrator/scatter-gather.ts";
+} from "../../../operations/orchestrator/gather-ports.ts";
+import type { ScatterGather } from "../../../operations/orchestrator/scatter-gather.ts";
 import { ProgressMap } from "../../../operations/sector/sector-progress.ts";
 import {
   MAX_MESSAGE_BYTES,

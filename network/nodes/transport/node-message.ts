@@ -5,7 +5,7 @@
 
 import type { OperationTimes } from "../../../actors/thread/wave-gate.ts";
 import { FRAME_BYTES, FrameFlag } from "../../../mailbox/frame.ts";
-import type { GatherAbout } from "../../../operations/orchestrator/scatter-gather.ts";
+import type { GatherAbout } from "../../../operations/orchestrator/gather-ports.ts";
 
 /** The first element of each tuple. */
 export const NodeKind = {
