@@ -1,73 +1,27 @@
-import { confirmCycle, type Wait } from "../actors/messaging/ask-cycles.ts";
-import { takesCalls } from "../actors/sending/call-targets.ts";
 import { DeadLetterCode } from "../actors/sending/dead-letter-code.ts";
-import { chargeProducer } from "../actors/sending/producer-pacing.ts";
 import type { NamedRow } from "../actors/thread/control-requests.ts";
-import type { NameTable } from "../actors/thread/name-table.ts";
 import { MAX_NAME_BYTES, sectorOfName } from "../actors/thread/names.ts";
-import { workClassOf } from "../actors/thread/work-class.ts";
-import { AskCycleError } from "../api/actor/errors.ts";
-import { ready } from "../api/actor/result.ts";
-import { agentOf, isCall } from "../api/named/call.ts";
 import { kindOfName } from "../api/named/name.ts";
 import { NOT_STARTED, STOPPED, VACANT_SLOT } from "../coordination/registry/agent-state.ts";
-import { addressOf } from "../coordination/topology/address.ts";
 import {
   coordinatorOf,
   isNamedRow,
   namedRowsOf,
   sectorOf,
 } from "../coordination/topology/topology.ts";
-import { FrameKind } from "../mailbox/frame.ts";
 import * as Frame from "../mailbox/frame-fields.ts";
-import { Count, SLOT_FRAME } from "../mailbox/layout.ts";
-import { EMPTY } from "../mailbox/mailboxes.ts";
+import { SLOT_FRAME } from "../mailbox/layout.ts";
 import { isOverflowed, type MessageEntry } from "../mailbox/overflow-store.ts";
-import { FULL } from "../mailbox/ring.ts";
-import { WorkClass } from "../mailbox/run-queue.ts";
-import { Activation, type ActivationParts } from "./activation.ts";
-import type { CallTiers } from "./admission/call-tiers.ts";
-import type { RootQueue } from "./admission/root-queue.ts";
-import { OUTSIDE_TIER, REQUEST_TIER } from "./admission/row-reserve.ts";
-import { type Admit, SectorRows } from "./admission/sector-rows.ts";
+import { Activation } from "./activation.ts";
+import { SectorRows } from "./admission/sector-rows.ts";
 import { ArrivalHolds } from "./arrival-holds.ts";
-import { errorReply, isNameAt, peekHash, peekName, quickHashOf } from "./calls/calls.ts";
-import type { Catalog } from "./catalog.ts";
-import type { Profiles } from "./loading/profiles.ts";
-import { REQUEST_PRIORITY, requestIn } from "./runs/child-protocol.ts";
-import {
-  earlierCopies,
-  entriesOf,
-  readCall,
-  requestsWithCalls,
-} from "./runs/waiting/waiting-calls.ts";
+import { CallDelivery } from "./call-delivery.ts";
+import { isNameAt, peekHash, quickHashOf } from "./calls/calls.ts";
+import type { DirectoryParts } from "./directory-parts.ts";
+import { RowAdmission } from "./row-admission.ts";
+import { entriesOf } from "./runs/waiting/waiting-calls.ts";
 import { readHead } from "./state/record.ts";
 import type { NamedThread } from "./thread.ts";
-
-/** The dependencies of {@link Directory}. */
-export interface DirectoryParts extends ActivationParts {
-  readonly thread: NamedThread;
-  readonly catalog: Catalog;
-  readonly table: NameTable;
-  readonly profiles: Profiles;
-  readonly roots: RootQueue;
-  readonly tiers: CallTiers;
-  /**
-   * Tries to handle a call without queueing it behind the agent's current turn. Returns true if the call needs no turn.
-   */
-  readonly offer: (slot: number, activation: Activation) => boolean;
-  /**
-   * Whether a call that closes a cycle of waiting agents is no deadlock: it will be answered anyway, or another call in
-   * the cycle times out.
-   */
-  readonly mayCloseCycle: (slot: number, activation: Activation) => boolean;
-  /** Called when a call in the foreground reaches an agent that is not loaded. */
-  readonly onAwaitedLoad: (row: number) => void;
-  /** Called when an activation has lost its row, or is replaced. */
-  readonly onEnd: (activation: Activation) => void;
-  /** Called when an agent has got a row, and with the sector's rows when a call has to wait for one. */
-  readonly onDemand: (rows?: SectorRows) => void;
-}
 
 /**
  * Maps names to rows for the sectors of one worker. A call arrives addressed to its sector's coordinator; the
@@ -75,6 +29,8 @@ export interface DirectoryParts extends ActivationParts {
  * sectors, so an agent is active in at most one place without any lock.
  */
 export class Directory {
+  readonly delivery: CallDelivery;
+  readonly admission: RowAdmission;
   readonly #parts: DirectoryParts;
   readonly #thread: NamedThread;
   readonly #bytes: Buffer;
@@ -100,6 +56,10 @@ export class Directory {
     this.#holds = new ArrivalHolds(parts.thread.view);
     this.#byRow = new Array(parts.thread.view.topology.agents).fill(undefined);
     this.#bytes = Buffer.from(parts.thread.view.custody.bytes.buffer);
+    const shared = { parts, thread: parts.thread, directory: this };
+    const delivery = new CallDelivery({ ...shared, bytes: this.#bytes });
+    this.delivery = delivery;
+    this.admission = new RowAdmission({ ...shared, sectors: this.#sectors, delivery });
   }
 
   /** The agents that have a row. */
@@ -202,7 +162,7 @@ export class Directory {
       if (name === undefined) this.#thread.inbox.deliver(entry);
       else this.#routeOverflowed(rows, name, entry);
     }
-    this.admit();
+    this.admission.admit();
     if (rows.waiting.size > 0) this.#parts.onDemand(rows);
   }
 
@@ -212,7 +172,7 @@ export class Directory {
     if (queue === undefined) return false;
     const { view, inbox } = this.#thread;
     const isAwaited = Frame.hash(view.custody.words, slot + SLOT_FRAME) > 0;
-    const name = isAwaited || inbox.overflow.mayStay(slot) ? undefined : this.#nameIn(slot);
+    const name = isAwaited || inbox.overflow.mayStay(slot) ? undefined : this.delivery.nameIn(slot);
     const createdMs = Frame.createdMs(view.custody.doubles, slot + SLOT_FRAME);
     const entry = name === undefined ? slot : inbox.overflow.put(slot);
     queue.push({ entry, createdMs, ...(name !== undefined && entry !== slot && { name }) });
@@ -226,7 +186,7 @@ export class Directory {
       return;
     }
     rows.add(name, entry);
-    this.#countWaiting(rows.sector, 1);
+    this.admission.countWaiting(rows.sector, 1);
   }
 
   #deliverEarly(): void {
@@ -251,18 +211,10 @@ export class Directory {
     const waiting = [...(rows?.waiting.values() ?? [])];
     if (rows !== undefined) this.#parts.roots.remove(rows);
     this.#sectors.delete(sector);
-    this.#countWaiting(sector, -waiting.flat().length);
+    this.admission.countWaiting(sector, -waiting.flat().length);
     this.#redeliver(waiting.flat());
     this.releaseNewCalls(sector);
     this.#deliverEarly();
-  }
-
-  /** Readdresses a call from its agent's row back to the sector's coordinator. */
-  toCoordinator(slot: number): void {
-    const { custody, topology } = this.#thread.view;
-    const row = custody.targetOf(slot);
-    if (isNamedRow(topology, row) && this.#nameIn(slot)?.includes(":") === true)
-      this.#retarget(slot, coordinatorOf(topology, sectorOf(topology, row)));
   }
 
   /** The rows that have a snapshot, highest revision first. */
@@ -300,9 +252,9 @@ export class Directory {
     const { custody, topology } = this.#thread.view;
     for (const slot of messages) {
       const row = custody.targetOf(slot);
-      const name = isNamedRow(topology, row) ? this.#nameIn(slot) : undefined;
+      const name = isNamedRow(topology, row) ? this.delivery.nameIn(slot) : undefined;
       if (name?.includes(":") === true && this.#rows.get(name) !== row)
-        this.#retarget(slot, coordinatorOf(topology, sectorOf(topology, row)));
+        this.delivery.retarget(slot, coordinatorOf(topology, sectorOf(topology, row)));
     }
   }
 
@@ -318,15 +270,16 @@ export class Directory {
     let activation =
       known !== undefined && isNameAt(known.name, this.#bytes, at) ? known : undefined;
     if (activation === undefined) {
-      const name = this.#nameIn(slot);
+      const name = this.delivery.nameIn(slot);
       if (name?.includes(":") !== true) return this.#keepUntilOpen(slot);
       activation = this.find(name);
       if (activation === undefined) return this.#routeToNew(slot, name);
     }
     // This happens only if the agent has left with its sector, and `close` has not been called yet.
     if (Frame.target(words, at) === activation.row) return false;
-    if (activation.isRequeued) this.#waitForRow(this.#rowsOf(activation), activation.name, slot);
-    else this.#deliver(slot, activation);
+    if (activation.isRequeued)
+      this.admission.waitForRow(this.rowsOf(activation), activation.name, slot);
+    else this.delivery.deliver(slot, activation);
     return true;
   }
 
@@ -349,37 +302,19 @@ export class Directory {
   requeue(activation: Activation): boolean {
     const { row, name } = activation;
     const entries = entriesOf(this.#thread, row);
-    if (entries.some((entry) => isOverflowed(entry) || this.#nameIn(entry) !== name)) return false;
+    if (entries.some((entry) => isOverflowed(entry) || this.delivery.nameIn(entry) !== name))
+      return false;
     for (const slot of entries) {
       this.#thread.mailboxes.remove(row, (entry) => entry === slot);
-      this.toCoordinator(slot);
-      this.#waitForRow(this.#rowsOf(activation), name, slot);
+      this.delivery.toCoordinator(slot);
+      this.admission.waitForRow(this.rowsOf(activation), name, slot);
       activation.isRequeued = true;
     }
     return true;
   }
 
-  /** See `NamedRouter.takeWaiting`. */
-  takeWaiting(target: number, matches: (entry: number) => boolean, withCopies: boolean): number[] {
-    const { topology } = this.#thread.view;
-    if (!takesCalls(topology, target)) return [];
-    const rows = this.#sectors.get(sectorOf(topology, target));
-    if (rows === undefined) return [];
-    for (const [name, entries] of rows.waiting) {
-      const index = entries.findIndex(matches);
-      if (index < 0) continue;
-      const copies = withCopies ? earlierCopies(this.#thread, entries, index) : [];
-      const taken = [...copies, entries[index]];
-      rows.remove(name, taken);
-      this.#countWaiting(rows.sector, -taken.length);
-      const present = this.find(name);
-      if (present !== undefined && !rows.waiting.has(name)) present.isRequeued = false;
-      return taken;
-    }
-    return [];
-  }
-
-  #rowsOf({ row }: Activation): SectorRows {
+  /** The rows of the agent's sector. */
+  rowsOf({ row }: Activation): SectorRows {
     return this.#sectors.get(sectorOf(this.#thread.view.topology, row)) as SectorRows;
   }
 
@@ -391,79 +326,43 @@ export class Directory {
     // On several nodes, another node may have a kind that this one lacks.
     const mayExist =
       this.#thread.plan.hasNodes || this.#parts.catalog.find(kindOfName(name)) !== undefined;
-    if (!this.#isHere(sector) || !isName || !mayExist) return false;
+    if (!this.isHere(sector) || !isName || !mayExist) return false;
     if (lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING) {
       deadLetterRouter.deadLetter(slot, DeadLetterCode.MESH_STOPPING);
     } else if (rows === undefined) {
       this.#early.push(slot);
-    } else if (rows.free.length > 0 && this.#isAdmitted(rows, slot)) {
-      this.#deliver(slot, this.#admitOne(rows, name, rows.free.pop() as number, 0));
+    } else if (rows.free.length > 0 && this.admission.isAdmitted(rows, slot)) {
+      this.delivery.deliver(
+        slot,
+        this.admission.admitOne(rows, name, rows.free.pop() as number, 0),
+      );
     } else {
-      this.#waitForRow(rows, name, slot);
+      this.admission.waitForRow(rows, name, slot);
       // A chain that continues at once also frees its rows soonest.
-      if (rows.isAwaited) this.#handOut(rows);
+      if (rows.isAwaited) this.admission.handOut(rows);
     }
     return true;
-  }
-
-  /** Whether a call that has just arrived may take a free row. */
-  #isAdmitted(rows: SectorRows, slot: number): boolean {
-    const { words } = this.#thread.view.custody;
-    const at = slot + SLOT_FRAME;
-    const isRoot =
-      Frame.kind(words, at) === FrameKind.TELL && Frame.priority(words, at) < REQUEST_PRIORITY;
-    if (!isRoot) return rows.waiting.size === 0 || !rows.hasCallers;
-    return rows.waiting.size === 0 && this.#parts.roots.tryEnter(rows);
-  }
-
-  #waitForRow(rows: SectorRows, name: string, slot: number): void {
-    const { sector } = rows;
-    const { view, inbox } = this.#thread;
-    const { words } = view.custody;
-    const source = Frame.source(words, slot + SLOT_FRAME);
-    // Only an agent's ask has an edge in the wait graph, which has to follow it to its row.
-    const isAwaited = Frame.hash(words, slot + SLOT_FRAME) > 0;
-    const callerTier = this.#parts.tiers.ofCaller(slot);
-    if (callerTier < 0 && view.custody.kindOf(slot) === FrameKind.ASK) rows.noteAsked(name);
-    if (this.#isRequest(slot)) rows.noteRequested(name);
-    const entry = isAwaited || inbox.overflow.mayStay(slot) ? slot : inbox.overflow.put(slot);
-    if (entry !== slot)
-      chargeProducer(this.#thread.context, source, coordinatorOf(view.topology, sector), 0);
-    rows.add(name, entry);
-    if (callerTier >= 0) rows.noteAwaited(name, callerTier);
-    this.#countWaiting(sector, 1);
-    this.#parts.roots.update(rows);
-    this.#parts.onDemand(rows);
-  }
-
-  #isRequest(slot: number): boolean {
-    const priority = Frame.priority(this.#thread.view.custody.words, slot + SLOT_FRAME);
-    const call = priority === REQUEST_PRIORITY ? readCall(this.#thread, slot) : undefined;
-    return call !== undefined && requestIn(call.message) !== undefined;
-  }
-
-  #countWaiting(sector: number, calls: number): void {
-    const { registry, topology } = this.#thread.view;
-    registry.queueDepth[coordinatorOf(topology, sector)] += calls;
   }
 
   /** Gives an agent a row without a call, if its sector runs here. Returns the sector's rows if none is free. */
   ensure(name: string): SectorRows | undefined {
     const { view, lifecycle } = this.#thread;
     const rows = this.#sectors.get(sectorOfName(name, view.topology.sectors));
-    if (rows === undefined || !this.#isHere(rows.sector) || this.#rows.has(name)) return undefined;
+    if (rows === undefined || !this.isHere(rows.sector) || this.#rows.has(name)) return undefined;
     if (lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING) return undefined;
     if (rows.free.length === 0) return rows;
-    this.#admitOne(rows, name, rows.free.pop() as number, 0);
+    this.admission.admitOne(rows, name, rows.free.pop() as number, 0);
     return undefined;
   }
 
-  #isHere(sector: number): boolean {
+  /** Whether the sector is placed on this thread. */
+  isHere(sector: number): boolean {
     const { placement, topology, thread } = this.#thread.view;
     return placement[coordinatorOf(topology, sector)] === thread;
   }
 
-  #activate(name: string, row: number, tier: number): Activation {
+  /** Binds a name to a free row, and starts its agent in this tier. */
+  activate(name: string, row: number, tier: number): Activation {
     const { table, catalog, profiles } = this.#parts;
     // Read the clock before the name becomes visible to `kindLister`, which compares the two times.
     const boundMs = this.#thread.ports.clock.nowMs();
@@ -482,103 +381,12 @@ export class Directory {
     return activation;
   }
 
-  #deliver(slot: number, activation: Activation): void {
-    const { row, hash } = activation;
-    const { view, inbox } = this.#thread;
-    const { words, doubles } = view.custody;
-    const at = slot + SLOT_FRAME;
-    const sequence = Frame.sequence(doubles, at);
-    view.traces.noteCall(Frame.source(words, at), sequence, hash);
-    const asker = this.#retarget(slot, row);
-    const { tiers } = this.#parts;
-    if (tiers.of(row) > 0) this.#dropInheritedTier(activation);
-    if (asker >= 0 || this.#thread.plan.hasNodes) tiers.inherit(row, tiers.ofCaller(slot));
-    const { kind, awaiting } = activation;
-    const mayPass = kind?.reads ?? kind?.interrupts ?? kind?.outline.events ?? awaiting;
-    const mayActEarly = mayPass !== undefined || Frame.priority(words, at) >= REQUEST_PRIORITY;
-    if (mayActEarly && this.#parts.offer(slot, activation)) return;
-    const closesCycle = asker >= 0 && view.waits.findCycle(asker, row) !== undefined;
-    if (closesCycle && !this.#parts.mayCloseCycle(slot, activation))
-      this.#refuseCycle(slot, { asker, target: row, edge: Frame.hash(words, at) - 1 });
-    if (!activation.isLoaded && workClassOf(view, slot) === WorkClass.FOREGROUND)
-      this.#parts.onAwaitedLoad(row);
-    inbox.deliver(slot);
-  }
-
-  /** Nobody awaits an idle agent. If it kept its tier, all agents that are often called would end up in the last one. */
-  #dropInheritedTier(activation: Activation): void {
-    const { row } = activation;
-    const { tiers } = this.#parts;
-    if (this.#thread.mailboxes.depth[row] > 0 || this.#thread.turnRunner.isBusy(row)) return;
-    tiers.set(row, Math.min(tiers.of(row), this.#rowsOf(activation).reserve.tier));
-  }
-
   /** An agent of this tier on another node awaits the agent `name`. */
   inheritTier(name: string, tier: number): void {
     const rows = this.#sectors.get(sectorOfName(name, this.#thread.view.topology.sectors));
     const activation = this.find(name);
     if (activation !== undefined) this.#parts.tiers.inherit(activation.row, tier);
     if (rows?.waiting.has(name)) rows.noteAwaited(name, tier);
-  }
-
-  #refuseCycle(slot: number, wait: Wait): void {
-    const { context, mailboxes, view, inbox } = this.#thread;
-    const { overflow } = view;
-    // The call may move to the overflow meanwhile, and its slot be reused.
-    const rank = overflow.rankOf(slot);
-    confirmCycle(context, wait, (cycle) => {
-      const entry = mailboxes.remove(wait.target, (each) => overflow.rankOf(each) === rank);
-      if (entry === EMPTY) return;
-      const loaded = isOverflowed(entry) ? inbox.overflow.load(entry) : entry;
-      if (loaded === FULL) inbox.deliverOverflowed(wait.target, entry);
-      else this.#answerCycle(loaded, cycle);
-    });
-  }
-
-  #answerCycle(slot: number, cycle: readonly number[]): void {
-    const { view, replyRouter, counters, plan } = this.#thread;
-    const path = cycle.map(
-      (each) => this.#parts.table.nameOf(each) ?? addressOf(view.topology, each),
-    );
-    replyRouter.answer(
-      slot,
-      ready(errorReply(new AskCycleError(path), plan.maxPayloadBytes)),
-      false,
-    );
-    counters.counts[Count.HANDLED]++;
-    this.#thread.cycle.finish(slot, true);
-  }
-
-  /** Changes the target of a frame, and of its edge in the wait graph. Returns the agent that waits, or −1. */
-  #retarget(slot: number, target: number): number {
-    const { custody, waits } = this.#thread.view;
-    const { words } = custody;
-    const at = slot + SLOT_FRAME;
-    const previous = Frame.target(words, at);
-    Frame.setTarget(words, at, target);
-    const edge = Frame.hash(words, at) - 1;
-    if (edge < 0 || Frame.kind(words, at) !== FrameKind.ASK) return -1;
-    const asker = Frame.source(words, at);
-    if (!waits.retarget(asker, edge, previous, target)) return -1;
-    // Update what the `why` command shows. Compare first, because the asker's thread may be ending the wait at this
-    // moment.
-    Atomics.compareExchange(this.#thread.view.registry.waitsOn, asker, previous, target);
-    return asker;
-  }
-
-  #nameIn(slot: number): string | undefined {
-    const { view, payloadReader } = this.#thread;
-    const { words } = view.custody;
-    const kind = Frame.kind(words, slot + SLOT_FRAME);
-    if (kind !== FrameKind.ASK && kind !== FrameKind.TELL) return undefined;
-    const name = peekName(words, this.#bytes, slot + SLOT_FRAME);
-    if (name !== undefined) return name;
-    try {
-      const message = payloadReader.decodeSlot(slot);
-      return isCall(message) ? agentOf(message) : undefined;
-    } catch {
-      return undefined;
-    }
   }
 
   /** Ends an agent's incarnation and frees its row. Its record must be in the store. */
@@ -599,67 +407,5 @@ export class Directory {
     this.#parts.table.frozen.markRow(this.#thread.view.routes, row, undefined);
     this.#thread.view.lastErrors.clear(row);
     this.#parts.onEnd(activation);
-  }
-
-  /** Gives free rows to waiting calls: to awaited ones at once, and to the others as the `RootQueue` admits them. */
-  admit(): void {
-    const { roots } = this.#parts;
-    for (const rows of this.#sectors.values()) {
-      if (rows.waiting.size === 0 || !this.#mayAdmit(rows)) {
-        roots.remove(rows);
-        continue;
-      }
-      this.#handOut(rows);
-    }
-    roots.admit((rows) => rows.handOutOldest(this.#admitterOf(rows)));
-  }
-
-  #handOut(rows: SectorRows): void {
-    const { roots, tiers } = this.#parts;
-    if (tiers.takeRaised(rows.sector)) rows.updateTiers((slot) => tiers.ofCaller(slot));
-    rows.handOut(this.#admitterOf(rows));
-    roots.update(rows);
-  }
-
-  /** Gives all of a sector's free rows to its waiting calls, so that a listing has their agents. */
-  admitAll(sector: number): void {
-    const rows = this.#sectors.get(sector);
-    if (rows === undefined || !this.#mayAdmit(rows) || this.#thread.freezeBarrier.isFrozen) return;
-    const admit = this.#admitterOf(rows);
-    rows.handOut(admit);
-    while (rows.hasRoots) rows.handOutOldest(admit);
-    this.#parts.roots.remove(rows);
-  }
-
-  #mayAdmit({ sector }: SectorRows): boolean {
-    // Activate nothing in a sector that is moving away: its final states may have been read already.
-    return (
-      this.#thread.lifecycle.stoppedCode !== DeadLetterCode.MESH_STOPPING && this.#isHere(sector)
-    );
-  }
-
-  #admitterOf(rows: SectorRows): Admit {
-    return (name, row, tier) => this.#admitOne(rows, name, row, tier);
-  }
-
-  #admitOne(rows: SectorRows, name: string, row: number, tier: number): Activation {
-    // The last rows of the reserve are only for requests. Other calls could keep such a row for any time.
-    const entries =
-      tier === REQUEST_TIER
-        ? rows.takeRequests(name, (all) => requestsWithCalls(this.#thread, all))
-        : rows.take(name);
-    this.#countWaiting(rows.sector, -entries.length);
-    // A requeued agent may still have its row.
-    const present = this.find(name);
-    if (present !== undefined) rows.giveBack(row);
-    const activation = present ?? this.#activate(name, row, rows.reserve.tier);
-    activation.isRequeued = rows.waiting.has(name);
-    for (const entry of entries) {
-      if (isOverflowed(entry)) this.#thread.inbox.deliverOverflowed(activation.row, entry);
-      else this.#deliver(entry, activation);
-    }
-    // A call from another node may be in the overflow, or have inherited its tier after it was sent.
-    if (tier > OUTSIDE_TIER + 1) this.#parts.tiers.inherit(activation.row, tier - 1);
-    return activation;
   }
 }

@@ -123,7 +123,7 @@ export class NamedHost implements NamedRouter {
   }
 
   takeWaiting(target: number, matches: (entry: number) => boolean, withCopies: boolean): number[] {
-    return this.#directory.takeWaiting(target, matches, withCopies);
+    return this.#directory.admission.takeWaiting(target, matches, withCopies);
   }
 
   *rowsBehind(target: number): Iterable<number> {
@@ -216,7 +216,7 @@ export class NamedHost implements NamedRouter {
     const kind = this.#parts.catalog.find(request.kind);
     // During an upgrade, only other nodes may have the kind. None of its agents is active here.
     if (kind === undefined) return { agents: [], listedMs: this.#parts.thread.ports.clock.nowMs() };
-    this.#directory.admitAll(request.sector);
+    this.#directory.admission.admitAll(request.sector);
     return this.#parts.leases.list(request, kind.index);
   }
 
@@ -286,7 +286,7 @@ export class NamedHost implements NamedRouter {
   }
 
   readdress(slot: number): void {
-    this.#directory.toCoordinator(slot);
+    this.#directory.delivery.toCoordinator(slot);
   }
 
   adopt(sector: number, hasStates: boolean, holdSinceMs: number | undefined): void {

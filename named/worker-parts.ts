@@ -1,5 +1,6 @@
 import type { WorkerArguments } from "./arguments/worker-arguments.ts";
-import type { Directory, DirectoryParts } from "./directory.ts";
+import type { Directory } from "./directory.ts";
+import type { DirectoryParts } from "./directory-parts.ts";
 import type { MainRequest } from "./main-requests.ts";
 import type { AgentProgress } from "./reads/progress.ts";
 import type { StoreAccess } from "./stores/store.ts";

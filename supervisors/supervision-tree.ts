@@ -167,7 +167,7 @@ export class SupervisionTree implements SupervisorHooks {
     const { topology } = this.#thread.view;
     const cluster = clusterOf(topology, agent);
     if (cluster >= 0) this.#lead(cluster).quarantine(agent - cluster * topology.agentsPerCluster);
-    this.#lifecycle.quarantine(agent, "failed");
+    this.#lifecycle.stopper.quarantine(agent, "failed");
     this.reportIncident({ agent, text, decision: "quarantine", failure, escalated: true });
   }
 
@@ -232,8 +232,9 @@ export class SupervisionTree implements SupervisorHooks {
     const { nowMs, view } = this.#thread;
     const agent = cell.self;
     view.registry.stoppedItself[agent] = reason === "stopped" ? 1 : 0;
-    if (reason === "failed") this.#lifecycle.willEnd(cell, { reason, error });
-    else this.#lifecycle.willEnd(cell, { reason: reason === "killed" ? reason : "stopped" });
+    if (reason === "failed") this.#lifecycle.stopper.willEnd(cell, { reason, error });
+    else
+      this.#lifecycle.stopper.willEnd(cell, { reason: reason === "killed" ? reason : "stopped" });
     // Now, not at the restart: a back-off, a quarantine or the death of the worker may come between.
     if (reason !== "stopped" && !this.#parts.checkpoints.survivesFailure(cell.behavior))
       this.#parts.checkpoints.forget(agent);
@@ -265,7 +266,7 @@ export class SupervisionTree implements SupervisorHooks {
     // The usual end of a child needs no supervisor.
     if (reason === "stopped" && !wantsRestart(policy.restart, "normal")) {
       this.#parents.delete(child);
-      this.#lifecycle.stop(cell, reason);
+      this.#lifecycle.stopper.stop(cell, reason);
       return;
     }
     const supervisor = getOrCreate(this.#parents, child, () => this.#newSupervisor(1, policy));
@@ -285,7 +286,7 @@ export class SupervisionTree implements SupervisorHooks {
     if (decision.action !== "restart") this.#parents.delete(child);
     const parentCell = this.#parts.cells.cellOf(parent);
     if (decision.action === "escalate" && parentCell !== undefined) {
-      this.#lifecycle.stopIndex(child, reason);
+      this.#lifecycle.stopper.stopIndex(child, reason);
       this.fail(parentCell, error ?? new Error(`child ${cell.label} failed too often`));
       return;
     }
@@ -309,7 +310,7 @@ export class SupervisionTree implements SupervisorHooks {
           this.#lifecycle.restartInOrder(children);
           return;
         }
-        this.#lifecycle.suspend(children);
+        this.#lifecycle.stopper.suspend(children);
         const onTimer = (): void => {
           // Skip agents that were restarted, stopped or quarantined meanwhile.
           const offline = children.filter((agent) => view.registry.state[agent] === OFFLINE);
@@ -322,13 +323,13 @@ export class SupervisionTree implements SupervisorHooks {
         const siblings = decision.stopFirst.map((child) => first + child);
         this.#reportInterrupted(siblings, failed);
         if (siblings.length > 0)
-          this.#lifecycle.suspend([failed, ...siblings].sort((a, b) => a - b));
-        this.#lifecycle.quarantine(failed, reason);
-        for (const agent of siblings) this.#lifecycle.stopIndex(agent, "stopped");
+          this.#lifecycle.stopper.suspend([failed, ...siblings].sort((a, b) => a - b));
+        this.#lifecycle.stopper.quarantine(failed, reason);
+        for (const agent of siblings) this.#lifecycle.stopper.stopIndex(agent, "stopped");
         return;
       }
       case "stop":
-        this.#lifecycle.stopIndex(failed, reason);
+        this.#lifecycle.stopper.stopIndex(failed, reason);
     }
   }
 
@@ -363,7 +364,7 @@ export class SupervisionTree implements SupervisorHooks {
     if (decision.delayMs === 0) restart();
     else {
       this.#thread.wheel.schedule(nowMs + decision.delayMs, { onTimer: restart }, 0);
-      this.#lifecycle.suspend(agents);
+      this.#lifecycle.stopper.suspend(agents);
     }
   }
 
@@ -372,10 +373,10 @@ export class SupervisionTree implements SupervisorHooks {
    * adopts the others. Without such a lead the whole cluster is quarantined, and left to an operator.
    */
   #failOverCluster(cluster: number, ended: number, reason: EndReason): void {
-    this.#lifecycle.quarantine(ended, reason);
+    this.#lifecycle.stopper.quarantine(ended, reason);
     if (this.#parts.hooks.roles.adopt(cluster, "failed too often")) return;
     this.#reportInterrupted(agentsOfCluster(this.#thread.view.topology, cluster), ended);
-    this.#eachOf(cluster, (agent) => this.#lifecycle.quarantine(agent, "failed"));
+    this.#eachOf(cluster, (agent) => this.#lifecycle.stopper.quarantine(agent, "failed"));
   }
 
   /**

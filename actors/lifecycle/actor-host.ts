@@ -203,7 +203,7 @@ export class ActorHost implements CellHost {
   }
 
   spawn(parent: AgentCell, behavior: Behavior, name: string | undefined): number {
-    return this.#parts.lifecycle.spawn(parent, behavior, name);
+    return this.#parts.lifecycle.spawner.spawn(parent, behavior, name);
   }
 
   find(cell: AgentCell, role: Behavior | string): number {
@@ -254,11 +254,11 @@ export class ActorHost implements CellHost {
   }
 
   stopSoon(cell: AgentCell): void {
-    this.#parts.lifecycle.stopSoon(cell);
+    this.#parts.lifecycle.stopper.stopSoon(cell);
   }
 
   stopChild(cell: AgentCell, child: number): void {
-    this.#parts.lifecycle.stopChild(cell, child);
+    this.#parts.lifecycle.stopper.stopChild(cell, child);
   }
 
   watch(cell: AgentCell, actor: number): void {

@@ -69,7 +69,7 @@ function takeSnapshot(
     }
     hooks.supervisor.rolledBack(cell, error);
     noteChangesLost(cell);
-    lifecycle.reloadState(cell);
+    lifecycle.starter.reloadState(cell);
     return;
   }
   done();

@@ -194,7 +194,7 @@ export function onceByKey(
     if (transaction.isUnchangedCall) return result;
     for (const old of expired) table.delete(old);
     // Store the result under the day on which the call ends, because a run may take longer than results are kept.
-    const cancelled = transaction.run?.isCancellationDelivered && { wasCancelled: true as const };
+    const cancelled = transaction.run?.cancellation.isDelivered && { wasCancelled: true as const };
     table.set(dayOf(wallNowMs(ctx.clock)) + row, { digest, result, ...cancelled });
     if (quota !== undefined)
       usage.set(dayOf(nowMs) + quota.owner, used + ROW_BYTES + codec.encode(result, "result"));

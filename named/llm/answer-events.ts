@@ -31,8 +31,8 @@ export class AnswerEvents {
     const parts = run.entriesIn(this.#entry.position);
     // The answer did not finish and will be requested again. No step depended on its last events, so discard them.
     if (this.#entry.order === undefined)
-      for (const part of parts) if (part.name === REST) run.note(part, false, []);
-    return parts.flatMap((part) => (run.outcomeOf(part) ?? []) as LlmEvent[]);
+      for (const part of parts) if (part.name === REST) run.outcomes.note(part, false, []);
+    return parts.flatMap((part) => (run.outcomes.outcomeOf(part) ?? []) as LlmEvent[]);
   }
 
   /** Notes an event that the action is about to get. */
@@ -52,7 +52,7 @@ export class AnswerEvents {
     if (this.#unwritten.length === 0 || run.transaction.isOver) return;
     const part = run.add(this.#entry.position, "model", name);
     run.entriesIn(this.#entry.position).push(part);
-    run.note(part, false, this.#unwritten);
+    run.outcomes.note(part, false, this.#unwritten);
     this.#unwritten = [];
   }
 }

@@ -146,7 +146,7 @@ export class Unloader implements TimerTarget {
     else if (timer !== Timer.EVICT) this.#shedNow();
     for (const rows of directory.sectors)
       if (rows.isShort || rows.reserve.lent > 0) this.#evict(rows, rows.waiting.size);
-    directory.admit();
+    directory.admission.admit();
     const isWaiting = [...directory.sectors].some(({ waiting }) => waiting.size > 0);
     if (directory.size === 0 && !isWaiting) return;
     if (isWaiting || timer === Timer.EVICT || !this.#awaitRuns()) this.watch(isWaiting);
@@ -183,7 +183,7 @@ export class Unloader implements TimerTarget {
       if (this.#isIdle(activation) && !writeBehind.isBehind(activation)) this.#unload(activation);
     }
     if (memory.backlog !== undefined) this.shed();
-    directory.admit();
+    directory.admission.admit();
     this.#thread.context.nudge();
   }
 

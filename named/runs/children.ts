@@ -126,7 +126,7 @@ export class Children {
     for (const entry of open.filter((each) => !this.isStopping(each))) {
       this.#interrupted.add(entry);
       void this.stop(entry).then((reply) => {
-        const wait = this.#waits.get(entry) ?? this.#run.startingWaitOf(entry);
+        const wait = this.#waits.get(entry) ?? this.#run.starter.startingWaitOf(entry);
         if (reply !== undefined) wait?.history.settle(wait, false, wait.outcomeFor(reply));
         this.#run.continueSoon();
       });

@@ -2,10 +2,12 @@
  * `ctx.random`. The numbers follow from a secret seed that the run stores, so a replay gets the same ones. The action and
  * each attempt of a step have their own sequence, because a replay skips the steps that have finished.
  */
+
 import { createHash } from "node:crypto";
 import type { Random } from "../../api/actor/ports.ts";
 import type { Transaction } from "../transaction.ts";
-import { type Run, seedOf } from "./run.ts";
+import { seedOf } from "./first-values.ts";
+import type { Run } from "./run.ts";
 import { currentAttempt } from "./steps.ts";
 
 /** Bytes of a hash that make one number. */

@@ -87,7 +87,7 @@ export class ActionOutcomes {
     if (run?.stored !== undefined) return this.#await(transaction, message, run.replay(result));
     if (!isThenable(result)) return this.commitAction(transaction, message, result);
     // Send the action's calls in this cycle, instead of leaving them to a microtask.
-    run?.startOperations();
+    run?.starter.startOperations();
     return this.#await(transaction, message, result);
   }
 

@@ -287,7 +287,7 @@ export class RunTurns {
       record.scheduleId === undefined &&
       keyOf(call.header) === undefined;
     run.resume(stored);
-    if (cancels) run.cancelByCommand(cancelNumber);
+    if (cancels) run.cancellation.cancelByCommand(cancelNumber);
     const again = callOf(name, undefined, record.action, call.args);
     return this.#steps.runAgain(transaction, again, scheduled === undefined ? again : [name]);
   }

@@ -244,7 +244,7 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
 
   /** Halts agents that move to another node. Their supervisors go too, with the restarts that they have delayed. */
   function halt(from: number, to: number): void {
-    for (let agent = from; agent < to; agent++) lifecycle.halt(agent);
+    for (let agent = from; agent < to; agent++) lifecycle.stopper.halt(agent);
     supervisionTree.forgetLead(clusterOf(view.topology, from));
     supervisionTree.forgetCoordinator(sectorOf(view.topology, from));
   }

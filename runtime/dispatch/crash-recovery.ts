@@ -247,7 +247,7 @@ function redeliver(
     counters.counts[Count.REDELIVERED]++;
     if (isOperation) {
       sectorCoordinator.begin(slot);
-    } else if (!dispatcher.lifecycle.holdForRestore(slot)) {
+    } else if (!dispatcher.lifecycle.stopper.holdForRestore(slot)) {
       inbox.deliver(slot);
     }
   }
@@ -268,7 +268,7 @@ function redeliverOverflowed(dispatcher: Dispatcher, ref: number, receivers: Set
   }
   overflow.addFlags(ref, FrameFlag.REDELIVERED);
   thread.counters.counts[Count.REDELIVERED]++;
-  if (lifecycle.holdForRestore(ref)) return;
+  if (lifecycle.stopper.holdForRestore(ref)) return;
   const isWaitingForT = isHeld(overflow.typeOf(ref));
   if (receivers.has(target) && !isWaitingForT) {
     inbox.deliverOverflowed(target, ref);

@@ -49,7 +49,7 @@ export async function stopWorker(dispatcher: Dispatcher): Promise<void> {
   Atomics.store(control, CONTROL_STATE, ThreadState.STOPPING);
   dispatcher.thread.refreshClock();
   await dispatcher.journal?.flushAll();
-  await dispatcher.lifecycle.stopAll();
+  await dispatcher.lifecycle.stopper.stopAll();
   dispatcher.supervisionTree.report();
   // Messages that still arrive or wait for capacity are left to the journal, or become dead letters and are counted.
   dispatcher.outbox.unsent.abandon();

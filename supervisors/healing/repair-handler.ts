@@ -115,7 +115,7 @@ export class RepairHandler {
     // Each agent gets its own copy.
     cell.state = behavior.adoptContext?.(cell.state, replyRouter.copyOf(context), cell.context);
     if (isRestored && !isDeepStrictEqual(snapshot(), stored)) {
-      this.#parts.lifecycle.reloadState(cell);
+      this.#parts.lifecycle.starter.reloadState(cell);
       return "kept";
     }
     const held = hashOf(replyRouter.copyOf(behavior.context?.(cell.state)));

@@ -279,7 +279,7 @@ const MUTANTS: readonly Mutant[] = [
     sabotage: {
       thread: ({ lifecycle }) => {
         lifecycle.restart = (agent) => {
-          lifecycle.suspend([agent]);
+          lifecycle.stopper.suspend([agent]);
           return undefined;
         };
       },

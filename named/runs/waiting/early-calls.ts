@@ -170,7 +170,8 @@ export class EarlyCalls {
     if (run === undefined) return;
     const call = readCall(this.#parts.thread, slot);
     if (call === undefined || fieldsOf(headerOf(call.message)).parentRun !== undefined) return;
-    if (call.origin === originOfCall(run.transaction, run.transaction.action)) run.cancel();
+    if (call.origin === originOfCall(run.transaction, run.transaction.action))
+      run.cancellation.cancel();
   }
 
   /**
@@ -298,7 +299,7 @@ export class EarlyCalls {
     const run = during.run as Run;
     if (isStream || (id !== run.id && !isChildNotice)) return false;
     if (actionOf(withoutHeader(message)) === CANCEL) {
-      run.cancelByCommand(cancelNumber);
+      run.cancellation.cancelByCommand(cancelNumber);
       return true;
     }
     // A replay or dead letter of the open run would wait like a stalled call. Drop it once the run is stored as open.
@@ -371,7 +372,7 @@ export class EarlyCalls {
 function cancelChild(during: Transaction): void {
   const { cell, action, activation } = during;
   const run = during.run as Run | undefined;
-  if (run?.isRun) run.cancel();
+  if (run?.isRun) run.cancellation.cancel();
   else if (!cell.signal.aborted) {
     const text = `${action} of ${activation.name} was cancelled`;
     cell.more.controller?.abort(new MeshError("MESH_CANCELLED", text));

@@ -284,7 +284,9 @@ export class Interrupts {
       return;
     }
     const run = during.run as Run;
-    run.cancel(verdictOf(origin, actionOf(call) as string, this.#digestOf(call), run.wallMs()));
+    run.cancellation.cancel(
+      verdictOf(origin, actionOf(call) as string, this.#digestOf(call), run.wallMs()),
+    );
   }
 
   #isSpent(activation: Activation, origin: string): boolean {

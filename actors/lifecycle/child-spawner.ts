@@ -1,0 +1,85 @@
+import type { Behavior } from "../../api/actor/behavior.ts";
+import { STOPPED } from "../../coordination/registry/agent-state.ts";
+import { refOf } from "../../coordination/registry/child-ref.ts";
+import { seedProfile } from "../../coordination/registry/profile.ts";
+import { FLAG_LOST } from "../../coordination/registry/registry.ts";
+import type { AgentCell } from "../cell/cell.ts";
+import type { CellTable } from "../cell/cell-table.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import type { CellStarter } from "./cell-starter.ts";
+import type { CellStopper } from "./cell-stopper.ts";
+import type { ChildSlots } from "./child-slots.ts";
+import type { ActorLifecycleHooks, ActorLifecycleParts } from "./lifecycle-parts.ts";
+
+/** The collaborators of {@link ChildSpawner}. */
+export interface ChildSpawnerParts {
+  readonly thread: ThreadContext;
+  readonly hooks: ActorLifecycleHooks;
+  readonly cells: CellTable;
+  readonly parts: ActorLifecycleParts;
+  readonly childSlots: ChildSlots;
+  readonly stopper: CellStopper;
+  readonly starter: CellStarter;
+}
+
+/** Starts the children of agents: new ones, and those that were saved with their parents. */
+export class ChildSpawner {
+  readonly #thread: ThreadContext;
+  readonly #hooks: ActorLifecycleHooks;
+  readonly #cells: CellTable;
+  readonly #parts: ActorLifecycleParts;
+  readonly #childSlots: ChildSlots;
+  readonly #stopper: CellStopper;
+  readonly #starter: CellStarter;
+
+  constructor(parts: ChildSpawnerParts) {
+    this.#thread = parts.thread;
+    this.#hooks = parts.hooks;
+    this.#cells = parts.cells;
+    this.#parts = parts.parts;
+    this.#childSlots = parts.childSlots;
+    this.#stopper = parts.stopper;
+    this.#starter = parts.starter;
+  }
+
+  /** Restarts the children that were saved with their parents, unless the parent has already spawned new ones. */
+  async restoreChildren(): Promise<void> {
+    const { resourceSnapshots, checkpoints } = this.#parts;
+    const { view, ports } = this.#thread;
+    const bereft = new Map<number, boolean>();
+    const pending: (Promise<void> | undefined)[] = [];
+    for (const resource of resourceSnapshots.children) {
+      const { child, parent, name } = resource;
+      if (!bereft.has(parent)) bereft.set(parent, !this.#cells.children.has(parent));
+      const behavior = resourceSnapshots.behaviorOf(resource);
+      if (behavior !== undefined && bereft.get(parent) && this.#cells.isAlive(parent)) {
+        this.#cells.children.add(parent, child);
+        this.#stopper.nameChild(child, resource.childName);
+        pending.push(this.#starter.start(child, behavior, parent));
+        continue;
+      }
+      ports.log.debug({ actor: child, parent, name }, "a child could not be restored");
+      view.registry.state[child] = STOPPED;
+      view.registry.flags[child] |= FLAG_LOST;
+      checkpoints.forget(child);
+      this.#childSlots.release(child);
+    }
+    resourceSnapshots.settle();
+    await Promise.all(pending);
+  }
+
+  /** Starts a child and returns its ref. */
+  spawn(parent: AgentCell, behavior: Behavior, name?: string): number {
+    const { view } = this.#thread;
+    const index = this.#childSlots.take(() => this.#stopper.stopQuarantinedChild());
+    this.#cells.children.add(parent.self, index);
+    parent.recordEffects()?.children.add(index);
+    seedProfile(view.registry, index, view.registry.class[parent.self]);
+    // The row's last child may have had another policy, and failures of its own.
+    this.#hooks.supervisor.clearFailures(index);
+    this.#starter.clearCounts(index);
+    this.#stopper.nameChild(index, name);
+    this.#starter.start(index, behavior, parent.self, parent.turn);
+    return refOf(view.topology, view.registry, index);
+  }
+}

@@ -1,0 +1,32 @@
+import type { Hooks } from "../hooks.ts";
+import type { Inbox } from "../messaging/inbox.ts";
+import type { Outbox } from "../sending/outbox.ts";
+import type { BehaviorSwap, BehaviorSwapParts } from "./behavior-swap.ts";
+import type { ContextIntegrity } from "./context-integrity.ts";
+import type { DeathWatch } from "./death-watch.ts";
+import type { ResourceSnapshots } from "./resource-snapshots.ts";
+
+/** The hooks that starting and stopping use. */
+export type ActorLifecycleHooks = Pick<
+  Hooks,
+  | "cellHost"
+  | "cycle"
+  | "freezeGate"
+  | "journal"
+  | "operations"
+  | "partIntake"
+  | "roles"
+  | "supervisor"
+  | "turns"
+>;
+
+/** The collaborators of `ActorLifecycle` and its parts. */
+export interface ActorLifecycleParts extends BehaviorSwapParts {
+  readonly hooks: ActorLifecycleHooks;
+  readonly outbox: Outbox;
+  readonly inbox: Inbox;
+  readonly deathWatch: DeathWatch;
+  readonly contextIntegrity: ContextIntegrity;
+  readonly behaviorSwap: BehaviorSwap;
+  readonly resourceSnapshots: ResourceSnapshots;
+}

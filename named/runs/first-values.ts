@@ -1,0 +1,25 @@
+import type { Transaction } from "../transaction.ts";
+import type { RunRecord, StoredRun } from "./stored/records.ts";
+
+/** `ctx.now()` of the actions that have read it before their first outcome. Most actions never get a `Run`. */
+export const firstDates: WeakMap<Transaction, number> = new WeakMap();
+
+/** The seeds of the actions that have drawn a random number, or have become stored runs. */
+const seeds = new WeakMap<Transaction, string>();
+
+interface SeededRun {
+  readonly stored: StoredRun | undefined;
+  amend(fields: Partial<RunRecord>): void;
+}
+
+/** The seed of `ctx.random`, which is the same in every attempt of a run. */
+export function seedOf(transaction: Transaction): string {
+  const run = transaction.run as SeededRun | undefined;
+  const known = run?.stored?.record.seed ?? seeds.get(transaction);
+  if (known !== undefined) return known;
+  const { newSecret, random } = transaction.cell.host.thread.ports;
+  const seed = newSecret?.() ?? `${random.next()} ${random.next()}`;
+  seeds.set(transaction, seed);
+  run?.amend({ seed });
+  return seed;
+}
