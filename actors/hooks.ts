@@ -179,8 +179,8 @@ export interface OperationTurns {
   has(slot: number): boolean;
   /** Whether each agent simply takes one turn: no T, `act`, earlier attempt or journal entry. */
   isPlain(slot: number): boolean;
-  /** The hold (`mailbox/hold.ts`) of the tells and events that a cell sends now. */
-  holdOf(cell: AgentCell): number;
+  /** The embargo (`mailbox/embargo.ts`) of the tells and events that a cell sends now. */
+  embargoOf(cell: AgentCell): number;
   /** Whether the agent's turn of the operation is its `act`, after an earlier READY. */
   isActing(slot: number, agent: number): boolean;
   /** True if no turn is needed: its work was done elsewhere, or it is an `act` that was aborted after T. */

@@ -84,8 +84,8 @@ export const FrameFlag = {
   VOLATILE: 8,
   /** The handler failed: the payload of this ANSWER is the reason. */
   FAILED: 16,
-  /** A TELL that waits for its T: see `hold.ts`. It shares the bit of FAILED, which only an ANSWER has. */
-  HELD: 16,
+  /** A TELL that waits for its T: see `embargo.ts`. It shares the bit of FAILED, which only an ANSWER has. */
+  EMBARGOED: 16,
   /** The target could not take the message: the payload of this ANSWER is the reason. */
   REFUSED: 32,
   /** An ASK that is a delegated task, which its agent may hand back. It shares the bit of REFUSED, which no ASK has. */

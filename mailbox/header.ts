@@ -28,7 +28,7 @@ export interface Header {
   deadlineMs: number;
   release: number;
   payload: number;
-  /** OPERATION: the payload's hash. ASK: the asker's edge in the wait graph + 1. TELL and EVENT: see `hold.ts`. */
+  /** OPERATION: the payload's hash. ASK: the asker's edge in the wait graph + 1. TELL and EVENT: see `embargo.ts`. */
   hash: number;
 }
 

@@ -363,7 +363,7 @@ export class TestRun {
       const nowMs = dispatcher.ports.clock.nowMs();
       const endMs = gathers.prepareStop(nowMs + deadlineMs);
       if (process.main.freezer.isPaused)
-        await driver.pass(Math.max(0, gathers.heldUntilMs - nowMs), () => false);
+        await driver.pass(Math.max(0, gathers.embargoEndMs - nowMs), () => false);
       else {
         const { view } = dispatcher;
         await driver.pass(endMs - nowMs, () => process.isDrainedBy(endMs) && !hasOpenLaters(view));

@@ -348,7 +348,7 @@ export class VirtualProcess
       dispatcher.outbox.waiting === 0 &&
       dispatcher.journal?.isWaiting !== true &&
       this.isWritten &&
-      dispatcher.ports.clock.nowMs() >= gathers.heldUntilMs &&
+      dispatcher.ports.clock.nowMs() >= gathers.embargoEndMs &&
       statusReader.inFlight() === countPartsDueAfter(gathers.all, dispatcher.view, endMs)
     );
   }

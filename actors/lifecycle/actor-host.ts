@@ -13,7 +13,7 @@ import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
 import { tagOf } from "../../coordination/registry/child-ref.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { toUserRef } from "../../coordination/topology/tree-refs.ts";
-import { NO_HOLD } from "../../mailbox/hold.ts";
+import { NO_EMBARGO } from "../../mailbox/embargo.ts";
 import type { AgentCell, CellHost, TurnEnvelope } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
 import type { Checkpoints } from "../cell/checkpoints.ts";
@@ -242,14 +242,14 @@ export class ActorHost implements CellHost {
     const { staged, events } = this.#outbox;
     const length = events.encode(event, staged.eventBytes);
     if (cell.slot !== 0) {
-      staged.addEvent(cell, length, this.#outbox.holdOf(cell));
+      staged.addEvent(cell, length, this.#outbox.embargoOf(cell));
       return;
     }
     if (this.#marksOutsideTurn(cell)) {
       this.#parts.checkpoints.takeWithCycle(cell);
       this.#parts.hooks.journal?.flush?.mark(cell.self);
     }
-    events.post(cell, this.thread.codec, 0, length, NO_HOLD);
+    events.post(cell, this.thread.codec, 0, length, NO_EMBARGO);
     this.thread.nudge();
   }
 

@@ -51,7 +51,7 @@ export class CellStarter {
     agent: number,
     behavior: Behavior,
     parent = -1,
-    bornIn = Number.NaN,
+    bornIn: number = Number.NaN,
   ): Promise<void> | undefined {
     const cleaning = this.#parts.stopHooks.pendingOf(this.#cells.cellOf(agent));
     const cell = this.createCell(agent, behavior, parent, bornIn);
@@ -61,7 +61,12 @@ export class CellStarter {
   }
 
   /** Makes the next incarnation of an agent, which has no state yet. */
-  createCell(agent: number, behavior: Behavior, parent = -1, bornIn = Number.NaN): AgentCell {
+  createCell(
+    agent: number,
+    behavior: Behavior,
+    parent = -1,
+    bornIn: number = Number.NaN,
+  ): AgentCell {
     const { registry, routes } = this.#thread.view;
     const cell = new AgentCell(this.#hooks.cellHost, agent, behavior);
     cell.parent = parent;

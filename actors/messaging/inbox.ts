@@ -2,10 +2,10 @@ import { NOT_STARTED, QUARANTINED, STOPPED } from "../../coordination/registry/a
 import { observeHop } from "../../coordination/registry/profile.ts";
 import { FLAG_LATENCY_MEASURED } from "../../coordination/registry/registry.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
+import { isEmbargoed } from "../../mailbox/embargo.ts";
 import { FRAME_BYTES, FrameKind, frameKind, framePriority } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { writeHeader } from "../../mailbox/header.ts";
-import { isHeld } from "../../mailbox/hold.ts";
 import type { InLane } from "../../mailbox/lanes.ts";
 import { Count, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
@@ -25,8 +25,8 @@ import type { Aborts } from "./aborts.ts";
 import { childStampAt } from "./child-stamp.ts";
 import { ClosedMailboxes, type ClosedMailboxesParts } from "./closed-mailboxes.ts";
 import type { DeadLetterRouter } from "./dead-letter-router.ts";
+import { EmbargoedTells } from "./embargoed-tells.ts";
 import type { DepartureQueue } from "./gateway.ts";
-import { HeldTells } from "./held-tells.ts";
 
 /** How long an ask that was withdrawn before it arrived is remembered, ms. */
 const ON_LANE_MS = 10_000;
@@ -48,7 +48,7 @@ export interface InboxParts extends ClosedMailboxesParts {
 export class Inbox implements LocalDelivery {
   readonly overflow: MailboxOverflow;
   readonly closed: ClosedMailboxes;
-  readonly held: HeldTells;
+  readonly embargoed: EmbargoedTells;
   readonly #thread: ThreadContext;
   readonly #hooks: InboxParts["hooks"];
   readonly #cells: CellTable;
@@ -67,7 +67,7 @@ export class Inbox implements LocalDelivery {
     this.#deduplicator = parts.deduplicator;
     this.overflow = parts.overflow;
     this.closed = new ClosedMailboxes(parts);
-    this.held = new HeldTells(parts.thread, parts.overflow, this);
+    this.embargoed = new EmbargoedTells(parts.thread, parts.overflow, this);
     this.#deadLetterRouter = parts.deadLetterRouter;
     this.#aborts = parts.aborts;
   }
@@ -204,7 +204,7 @@ export class Inbox implements LocalDelivery {
     const at = slot + SLOT_FRAME;
     const type = Frame.type(words, at);
     const agent = Frame.target(words, at);
-    if (isHeld(type) && !this.#hasLeftNode(agent) && this.held.hold(slot)) return;
+    if (isEmbargoed(type) && !this.#hasLeftNode(agent) && this.embargoed.keep(slot)) return;
     const bytes = Frame.length(words, at);
     const cell = this.#cells.cellOf(agent);
     const state = view.registry.state[agent];
@@ -226,7 +226,7 @@ export class Inbox implements LocalDelivery {
     if (!cell.busy && cell.alive) runQueue.push(agent);
   }
 
-  /** Whether this worker must pass an agent's held tells to main, which knows if another node has taken them over. */
+  /** Whether this worker must pass an agent's embargoed tells to main, which knows if another node has taken them over. */
   #hasLeftNode(agent: number): boolean {
     const { thread, placement } = this.#thread.view;
     return thread !== 0 && placement[agent] === 0 && this.#cells.cellOf(agent) === undefined;

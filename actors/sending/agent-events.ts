@@ -1,8 +1,8 @@
 import { PayloadTooLargeError, TurnLimitError } from "../../api/actor/errors.ts";
 import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
 import type { WordMemory } from "../../mailbox/copy.ts";
+import { endOfEmbargo, NO_EMBARGO } from "../../mailbox/embargo.ts";
 import { FrameFlag, frameFlags } from "../../mailbox/frame.ts";
-import { endOfHold, NO_HOLD } from "../../mailbox/hold.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
@@ -23,8 +23,8 @@ export class AgentEvents {
   readonly #hooks: Pick<Hooks, "journal" | "operations">;
   readonly #posts: Posts;
   /** The encoded bytes of the events that wait on main for their T, and the latest such T, ms of the mesh clock. */
-  #heldBytes = 0;
-  #heldUntilMs = 0;
+  #embargoedBytes = 0;
+  #embargoEndMs = 0;
 
   constructor(thread: ThreadContext, hooks: Pick<Hooks, "journal" | "operations">, posts: Posts) {
     this.#thread = thread;
@@ -40,8 +40,8 @@ export class AgentEvents {
     const { codec, plan, nowMs } = this.#thread;
     const length = codec.encode(event, "event");
     if (length > plan.maxPayloadBytes) throw new PayloadTooLargeError(length, plan.maxPayloadBytes);
-    if (this.#heldUntilMs < nowMs) this.#heldBytes = 0;
-    const waitingBytes = stagedBytes + this.#heldBytes + this.#posts.waitingEventBytes;
+    if (this.#embargoEndMs < nowMs) this.#embargoedBytes = 0;
+    const waitingBytes = stagedBytes + this.#embargoedBytes + this.#posts.waitingEventBytes;
     if (waitingBytes + length <= MAX_WAITING_EVENT_BYTES) return length;
     throw new TurnLimitError(
       `the event ${JSON.stringify(event.name)} of ${event.agent} was refused, because ${MAX_WAITING_EVENT_BYTES} bytes of its worker's ` +
@@ -49,8 +49,8 @@ export class AgentEvents {
     );
   }
 
-  /** Sends main an event, whose `length` encoded bytes are at word `at` of `from`. For `hold`, see `mailbox/hold.ts`. */
-  post(cell: AgentCell, from: WordMemory, at: number, length: number, hold: number): void {
+  /** Sends main an event, whose `length` encoded bytes are at word `at` of `from`. For `embargo`, see `mailbox/embargo.ts`. */
+  post(cell: AgentCell, from: WordMemory, at: number, length: number, embargo: number): void {
     const { view, nowMs } = this.#thread;
     const { journal, operations } = this.#hooks;
     const { self, slot } = cell;
@@ -59,10 +59,10 @@ export class AgentEvents {
     // Only an act's events can leave before their turn is stored, and so repeat with it.
     const repeat = isAct ? frameFlags(view.custody.typeOf(slot)) & FrameFlag.REDELIVERED : 0;
     const flags = isMarked ? FrameFlag.MARKED | repeat : 0;
-    this.#posts.event(self, from, at, length, hold, flags, isMarked && !isAct);
-    if (hold !== NO_HOLD) {
-      this.#heldBytes += length;
-      this.#heldUntilMs = Math.max(this.#heldUntilMs, endOfHold(hold, nowMs));
+    this.#posts.event(self, from, at, length, embargo, flags, isMarked && !isAct);
+    if (embargo !== NO_EMBARGO) {
+      this.#embargoedBytes += length;
+      this.#embargoEndMs = Math.max(this.#embargoEndMs, endOfEmbargo(embargo, nowMs));
     }
     const fill = this.#posts.waitingEventBytes / MAX_WAITING_EVENT_BYTES;
     const delayMs = fill * fill * MAX_DELAY_MS;

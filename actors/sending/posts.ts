@@ -233,14 +233,14 @@ export class Posts {
 
   /**
    * Sends main an agent's event, whose `length` encoded bytes are at word `at` of `from`. With the flag MARKED, the journal keeps
-   * it until its listeners have run. For `hold`, see `mailbox/hold.ts`. `onDisk`: it leaves only once the open cycle is on disk.
+   * it until its listeners have run. For `embargo`, see `mailbox/embargo.ts`. `onDisk`: it leaves only once the open cycle is on disk.
    */
   event(
     agent: number,
     from: WordMemory,
     at: number,
     length: number,
-    hold: number,
+    embargo: number,
     flags: number,
     onDisk: boolean,
   ): void {
@@ -250,7 +250,7 @@ export class Posts {
     header.flags = flags;
     header.release = 0;
     header.payload = length;
-    header.hash = hold;
+    header.hash = embargo;
     if ((flags & FrameFlag.MARKED) !== 0)
       this.#hooks.journal?.flush?.addPrepared(header, from.words, at, length);
     const waitsForDisk = onDisk || (this.#eventsForDisk.size > 0 && this.#eventsForDisk.has(agent));

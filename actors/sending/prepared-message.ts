@@ -1,8 +1,8 @@
 import type { Receipt } from "../../api/actor/receipt.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
+import { endOfEmbargo, NO_EMBARGO } from "../../mailbox/embargo.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import { copyHeader, emptyHeader, type Header, isMessage, urgency } from "../../mailbox/header.ts";
-import { endOfHold, NO_HOLD } from "../../mailbox/hold.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { mailboxRowOf, NO_NAME, queueRowOf } from "./call-targets.ts";
@@ -95,13 +95,13 @@ export class PreparedMessage {
     this.header.payload = payload.length;
   }
 
-  /** Makes the prepared tell wait at its receiver, unless `hold` is NO_HOLD. Its time to live then counts from T. */
-  hold(hold: number): void {
-    if (hold === NO_HOLD) return;
+  /** Makes the prepared tell wait at its receiver, unless `embargo` is NO_EMBARGO. Its time to live then counts from T. */
+  setEmbargo(embargo: number): void {
+    if (embargo === NO_EMBARGO) return;
     const { header } = this;
-    header.flags |= FrameFlag.HELD;
-    header.hash = hold;
-    const waitMs = endOfHold(hold, header.createdMs) - header.createdMs;
+    header.flags |= FrameFlag.EMBARGOED;
+    header.hash = embargo;
+    const waitMs = endOfEmbargo(embargo, header.createdMs) - header.createdMs;
     if (header.deadlineMs !== 0 && waitMs > 0) header.deadlineMs += waitMs;
   }
 

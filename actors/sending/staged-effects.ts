@@ -18,14 +18,14 @@ const LONG_LIST_WORDS = 2 ** 21;
 const SHORT_LIST_WORDS = 512;
 
 /*
- * A record, in words:   ┌ next ┬ target ┬ length ┬ hold ┬ payload … ┐
- * `next` is the offset of the next record of its turn, or 0. `length` is that of the payload, in bytes. For `hold`, see
- * `mailbox/hold.ts`.
+ * A record, in words:   ┌ next ┬ target ┬ length ┬ embargo ┬ payload … ┐
+ * `next` is the offset of the next record of its turn, or 0. `length` is that of the payload, in bytes. For `embargo`, see
+ * `mailbox/embargo.ts`.
  */
 const NEXT = 0;
 const TARGET = 1;
 const LENGTH = 2;
-const HOLD = 3;
+const EMBARGO = 3;
 const PAYLOAD = 4;
 
 /** The `target` of an event, and of a tell that has been sent or dropped. */
@@ -40,9 +40,9 @@ export interface StagedEffectsPorts {
     from: StagedBlock,
     at: number,
     length: number,
-    hold: number,
+    embargo: number,
   ): void;
-  emit(sender: AgentCell, from: StagedBlock, at: number, length: number, hold: number): void;
+  emit(sender: AgentCell, from: StagedBlock, at: number, length: number, embargo: number): void;
 }
 
 /**
@@ -70,8 +70,8 @@ export class StagedEffects {
    * Stages a tell whose `length` bytes the codec has just encoded. Returns about how many tells are now staged for its target;
    * Infinity if the turn should let its tells leave in any case. Throws TurnLimitError.
    */
-  addTell(cell: AgentCell, target: number, length: number, hold: number): number {
-    this.#append(cell, target, length, hold);
+  addTell(cell: AgentCell, target: number, length: number, embargo: number): number {
+    this.#append(cell, target, length, embargo);
     if (cell.stagedWords <= SHORT_LIST_WORDS) return 0;
     if (cell.stagedWords > LONG_LIST_WORDS) return Number.POSITIVE_INFINITY;
     const load = this.#loads.get(target) ?? { tells: 0 };
@@ -80,8 +80,8 @@ export class StagedEffects {
   }
 
   /** Like {@link addTell}, for an event. */
-  addEvent(cell: AgentCell, length: number, hold: number): void {
-    this.#append(cell, EVENT, length, hold);
+  addEvent(cell: AgentCell, length: number, embargo: number): void {
+    this.#append(cell, EVENT, length, embargo);
     this.eventBytes += length;
   }
 
@@ -92,7 +92,7 @@ export class StagedEffects {
     return receipt;
   }
 
-  #append(cell: AgentCell, target: number, length: number, hold: number): void {
+  #append(cell: AgentCell, target: number, length: number, embargo: number): void {
     const payloadWords = (length + 3) >> 2;
     let block = cell.stagedIn ?? this.#shared;
     if (!block.fits(PAYLOAD + payloadWords)) block = this.#grow(cell, PAYLOAD + payloadWords);
@@ -100,7 +100,7 @@ export class StagedEffects {
     const { words } = block;
     words[at + TARGET] = target;
     words[at + LENGTH] = length;
-    words[at + HOLD] = hold;
+    words[at + EMBARGO] = embargo;
     copyWords(this.#thread.codec.words, 0, words, at + PAYLOAD, payloadWords);
   }
 
@@ -140,7 +140,7 @@ export class StagedEffects {
       hasEvents ||= target === EVENT;
       if (target < 0) continue;
       words[at + TARGET] = GONE;
-      this.#ports.tell(cell, target, block, at + PAYLOAD, words[at + LENGTH], words[at + HOLD]);
+      this.#ports.tell(cell, target, block, at + PAYLOAD, words[at + LENGTH], words[at + EMBARGO]);
     }
     this.#endTells(cell, "accepted");
     if (!hasEvents) unlink(cell);
@@ -179,7 +179,7 @@ export class StagedEffects {
       if (words[at + TARGET] !== EVENT) continue;
       this.eventBytes -= words[at + LENGTH];
       if (areSent)
-        this.#ports.emit(cell, block, at + PAYLOAD, words[at + LENGTH], words[at + HOLD]);
+        this.#ports.emit(cell, block, at + PAYLOAD, words[at + LENGTH], words[at + EMBARGO]);
     }
     unlink(cell);
   }

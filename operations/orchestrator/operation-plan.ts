@@ -15,7 +15,7 @@ import {
 import { QUORUM_BASES } from "../../coordination/planning/quorum.ts";
 import { ArgumentError } from "../../coordination/primitives/check.ts";
 import { defined } from "../../coordination/primitives/values.ts";
-import { MAX_AHEAD_MS } from "../../mailbox/hold.ts";
+import { MAX_AHEAD_MS } from "../../mailbox/embargo.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { Gather } from "./gather.ts";
 import type { OperationEntry } from "./operation-entry.ts";

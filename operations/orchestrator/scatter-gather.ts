@@ -66,7 +66,7 @@ export class ScatterGather {
   /** Returns undefined on a mesh of one node. */
   readonly #relay: () => GatherRelay | undefined;
   readonly #watchers: GatherWatcher[] = [];
-  #heldUntilMs = 0;
+  #embargoEndMs = 0;
   #lastStartMs = 0;
 
   constructor(
@@ -127,18 +127,18 @@ export class ScatterGather {
     listener: GatherListener,
   ): Gather {
     const { wheel, view } = this.#thread;
-    const held = this.#frames.storePayload(plan, operation);
+    const stored = this.#frames.storePayload(plan, operation);
     const gate = view.gates.take(operation, plan.threshold);
     if (gate < 0) {
-      this.#thread.giveBack(held.slot);
+      this.#thread.giveBack(stored.slot);
       throw new MeshError("MESH_TOO_MANY_OPERATIONS", "too many operations are running at once");
     }
     const wantsValues = (plan.flags & OperationFlag.ANSWERS) !== 0;
     const values = wantsValues ? new AgentValues(view.topology.agentsPerSector) : undefined;
-    const gather = new Gather(operation, plan, shares, held, gate, values);
+    const gather = new Gather(operation, plan, shares, stored, gate, values);
     gather.dueMs = plan.firstDueMs ?? plan.facts.request?.dateMs ?? this.#dueMsOf(plan);
     this.#gathers.set(operation, { gather, listener });
-    this.#keepHiddenClasses(gather, held);
+    this.#keepHiddenClasses(gather, stored);
     this.#setTimeout(gather, 0);
     for (const watcher of this.#watchers) watcher.began?.(gather);
     this.#relay()?.began(gather, listener.about);
@@ -161,10 +161,10 @@ export class ScatterGather {
   }
 
   /** Keeps a blank of the gather, because the real one has the payload and will have the answers. */
-  #keepHiddenClasses(gather: Gather, held: { slot: number; digest: Int32Array }): void {
+  #keepHiddenClasses(gather: Gather, stored: { slot: number; digest: Int32Array }): void {
     const { operation, plan, shares, gate } = gather;
     const blankPlan = { ...plan, payload: undefined };
-    const blank = new Gather(operation, blankPlan, shares, held, gate, new AgentValues(1));
+    const blank = new Gather(operation, blankPlan, shares, stored, gate, new AgentValues(1));
     this.#thread.hiddenClasses.keep("gather", blank);
   }
 
@@ -293,20 +293,20 @@ export class ScatterGather {
   }
 
   /** The latest T of acts that may have run ahead, ms of the mesh clock. Their effects wait until then. */
-  get heldUntilMs(): number {
+  get embargoEndMs(): number {
     for (const gather of this.all) this.#noteActsAhead(gather);
-    return this.#heldUntilMs;
+    return this.#embargoEndMs;
   }
 
   /** Notes that effects wait until `atMs` of the mesh clock, also those of an earlier process's acts. */
-  noteHeldUntil(atMs: number): void {
-    this.#heldUntilMs = Math.max(this.#heldUntilMs, atMs);
+  noteEmbargo(atMs: number): void {
+    this.#embargoEndMs = Math.max(this.#embargoEndMs, atMs);
   }
 
   #noteActsAhead({ plan: { arrivalMs, flags } }: Gather): void {
     const aheadMs = aheadMsOf(flags);
     if (aheadMs > 0 && arrivalMs - aheadMs <= this.#thread.ports.clock.nowMs())
-      this.noteHeldUntil(arrivalMs);
+      this.noteEmbargo(arrivalMs);
   }
 
   /**
@@ -323,7 +323,7 @@ export class ScatterGather {
       if (hasBegun || arrivalMs <= endMs) lastMs = Math.max(lastMs, arrivalMs);
       else this.end(gather, "mesh-stopped");
     }
-    lastMs = Math.max(lastMs, this.#heldUntilMs);
+    lastMs = Math.max(lastMs, this.#embargoEndMs);
     return lastMs === 0 ? endMs : Math.max(endMs, lastMs + LAST_EFFECTS_MS);
   }
 

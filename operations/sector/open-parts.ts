@@ -272,7 +272,7 @@ export class OpenParts implements TimerTarget {
     this.#hooks.devices?.onClosed(part);
     const { wheel } = this.#thread;
     this.#arrivalPlanner.closed(part);
-    if (part.holding > 0 || part.heldBack !== undefined) this.#pendingActs.giveUp(part);
+    if (part.holding > 0 || part.stillBehind !== undefined) this.#pendingActs.giveUp(part);
     if (part.closeTimer !== 0) wheel.cancel(part.closeTimer);
     if (part.reportTimer !== 0) wheel.cancel(part.reportTimer);
     part.closeTimer = part.reportTimer = 0;

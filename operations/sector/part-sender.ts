@@ -75,16 +75,16 @@ export class PartSender {
   /** Takes the addressed agents, except those that have yet to finish an overdue operation. */
   takeEach(part: SectorOperation): void {
     const earlier = this.#postponed.earlierThan(part);
-    const { heldBack } = part;
-    part.heldBack = undefined;
+    const { stillBehind } = part;
+    part.stillBehind = undefined;
     for (let bit = part.nextBit(0); bit < part.agents; bit = part.nextBit(bit + 1)) {
-      if (heldBack?.has(bit) === false) continue;
+      if (stillBehind?.has(bit) === false) continue;
       if (earlier.length > 0 && earlier.some((other) => other.isUnfinished(bit))) {
-        part.heldBack ??= new Set();
-        part.heldBack.add(bit);
+        part.stillBehind ??= new Set();
+        part.stillBehind.add(bit);
       } else this.#take(part, bit);
     }
-    if (part.heldBack !== undefined) this.#postponed.retry(part);
+    if (part.stillBehind !== undefined) this.#postponed.retry(part);
   }
 
   /** The fast path of {@link #take}, for an immediate part that has just begun: it needs no plan and no timers. */

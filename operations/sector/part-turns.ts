@@ -5,7 +5,7 @@ import { HashMismatchError, type SharedPayloads } from "../../actors/sending/sha
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { ConflictDetail, Result } from "../../api/actor/result.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
-import { NO_HOLD } from "../../mailbox/hold.ts";
+import { NO_EMBARGO } from "../../mailbox/embargo.ts";
 import { HELD } from "../../mailbox/journal-entry.ts";
 import { Count } from "../../mailbox/layout.ts";
 import { OperationFlag, ROW_READY_ERROR } from "../../mailbox/operation-frame.ts";
@@ -81,10 +81,10 @@ export class PartTurns implements OperationTurns {
     return part.isActing(agent - part.firstAgent);
   }
 
-  holdOf(cell: AgentCell): number {
+  embargoOf(cell: AgentCell): number {
     const part = cell.slot === 0 ? undefined : this.#parts.partIn(cell.slot);
-    if (part?.isAhead !== true || !part.isActing(cell.self - part.firstAgent)) return NO_HOLD;
-    return part.hold;
+    if (part?.isAhead !== true || !part.isActing(cell.self - part.firstAgent)) return NO_EMBARGO;
+    return part.embargo;
   }
 
   mayAct(slot: number, agent: number): boolean {

@@ -170,7 +170,7 @@ export class SectorCoordinator implements PartIntake {
 
   /** Continues with a part that was postponed. */
   #resume(part: SectorOperation): void {
-    if (part.heldBack === undefined) {
+    if (part.stillBehind === undefined) {
       this.#start(part);
       return;
     }

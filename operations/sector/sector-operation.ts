@@ -4,9 +4,9 @@ import type { OperationTimes } from "../../actors/thread/wave-gate.ts";
 import { mapWords } from "../../coordination/primitives/bitmap.ts";
 import type { Registry } from "../../coordination/registry/registry.ts";
 import { coordinatorOf, sectorOf } from "../../coordination/topology/topology.ts";
+import { embargoUntil, NO_EMBARGO } from "../../mailbox/embargo.ts";
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
-import { holdUntil, NO_HOLD } from "../../mailbox/hold.ts";
 import { SLOT_AUX, SLOT_FRAME } from "../../mailbox/layout.ts";
 import {
   aheadMsOf,
@@ -115,7 +115,7 @@ export class SectorOperation {
   /** Set while the part is postponed; see `postponed-parts.ts`. */
   postponeTimer: TimerId = NO_TIMER;
   /** The agents that have yet to finish an earlier, overdue operation. */
-  heldBack: Set<number> | undefined = undefined;
+  stillBehind: Set<number> | undefined = undefined;
   /** See `routeBitsOf`; undefined until it is needed. */
   routeBits: readonly number[] | undefined = undefined;
   /** Timers of its scheduled sends, including those that have fired. */
@@ -195,9 +195,9 @@ export class SectorOperation {
     return this.arrivalMs + this.aheadMs;
   }
 
-  /** The hold of those effects; see `mailbox/hold.ts`. */
-  get hold(): number {
-    return this.aheadMs === 0 ? NO_HOLD : holdUntil(this.effectsMs);
+  /** The embargo of those effects; see `mailbox/embargo.ts`. */
+  get embargo(): number {
+    return this.aheadMs === 0 ? NO_EMBARGO : embargoUntil(this.effectsMs);
   }
 
   /** Call it before the agents are planned. The rows are most of a part's memory. */
@@ -209,7 +209,7 @@ export class SectorOperation {
 
   /** Whether agent `bit` has yet to get this part's message, to answer or to act. */
   isUnfinished(bit: number): boolean {
-    return this.waitsFor(bit) || this.isHolding(bit) || this.heldBack?.has(bit) === true;
+    return this.waitsFor(bit) || this.isHolding(bit) || this.stillBehind?.has(bit) === true;
   }
 
   /** Changes the times, also in the frame, from which turns and a replacement thread read them. */
@@ -274,7 +274,7 @@ export class SectorOperation {
     for (let i = 0; i < agents.length; i++)
       agents[i] = this.mapWord(i) & this.progress.holdingWord(i);
     // One that was READY before a restart acts when its turn has come.
-    for (const bit of this.heldBack ?? []) agents[bit >>> 5] &= ~(1 << (bit & 31));
+    for (const bit of this.stillBehind ?? []) agents[bit >>> 5] &= ~(1 << (bit & 31));
     return agents;
   }
 

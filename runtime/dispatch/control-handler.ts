@@ -102,7 +102,7 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
         return {
           ...inspectAgent(target),
           ...defined({ senders: request.withSenders ? mainSenders(thread, target) : undefined }),
-          ...defined({ held: inbox.held.countFor(target) || undefined }),
+          ...defined({ held: inbox.embargoed.countFor(target) || undefined }),
         };
       case "browse":
         return browse(target, request);
@@ -124,7 +124,7 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
       case "move-out":
         sectorCoordinator.leave(sectorOf(view.topology, request.from));
         for (let agent = request.from; agent < request.to; agent++) lifecycle.leave(agent, OFFLINE);
-        inbox.held.forward(request.from, request.to);
+        inbox.embargoed.forward(request.from, request.to);
         hooks.named?.release(sectorOf(view.topology, request.from));
         return {};
       case "states":

@@ -3,9 +3,9 @@ import { DeadLetterCode } from "../../actors/sending/dead-letter-code.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import { isOver, NOT_STARTED, OFFLINE, STOPPED } from "../../coordination/registry/agent-state.ts";
 import { FLAG_LOST, rowsInUse } from "../../coordination/registry/registry.ts";
+import { isEmbargoed } from "../../mailbox/embargo.ts";
 import { FrameFlag, FrameKind, frameFlags } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
-import { isHeld } from "../../mailbox/hold.ts";
 import {
   CONTROL_CURRENT_SLOT,
   CONTROL_CYCLES,
@@ -269,7 +269,7 @@ function redeliverOverflowed(dispatcher: Dispatcher, ref: number, receivers: Set
   overflow.addFlags(ref, FrameFlag.REDELIVERED);
   thread.counters.counts[Count.REDELIVERED]++;
   if (lifecycle.stopper.holdForRestore(ref)) return;
-  const isWaitingForT = isHeld(overflow.typeOf(ref));
+  const isWaitingForT = isEmbargoed(overflow.typeOf(ref));
   if (receivers.has(target) && !isWaitingForT) {
     inbox.deliverOverflowed(target, ref);
     return;

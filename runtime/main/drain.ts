@@ -23,7 +23,7 @@ export async function drain(
       outbox.waiting === 0 &&
       journal?.isWaiting !== true &&
       !hasOpenLaters(dispatcher.view) &&
-      systemClock.nowMs() > gathers.heldUntilMs &&
+      systemClock.nowMs() > gathers.embargoEndMs &&
       statusReader.inFlight() === deferred();
     still = idle ? still + 1 : 0;
     await realPause(2);

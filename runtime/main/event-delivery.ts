@@ -1,13 +1,13 @@
 import type { Hooks } from "../../actors/hooks.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { HeldEffects } from "../../actors/thread/held-effects.ts";
+import { EmbargoedEffects } from "../../actors/thread/embargoed-effects.ts";
 import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
 import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
+import { embargoUntil, MAX_AHEAD_MS, NO_EMBARGO } from "../../mailbox/embargo.ts";
 import { FrameFlag } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
-import { holdUntil, MAX_AHEAD_MS, NO_HOLD } from "../../mailbox/hold.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { StoredEvent } from "../../storage/journal/journal-recovery.ts";
 
@@ -31,13 +31,13 @@ export class EventDelivery {
   readonly #thread: ThreadContext;
   readonly #hooks: Pick<Hooks, "journal">;
   readonly #listeners: MeshListeners;
-  readonly #held: HeldEffects<Delivery>;
+  readonly #embargoed: EmbargoedEffects<Delivery>;
 
   constructor(thread: ThreadContext, hooks: Pick<Hooks, "journal">, listeners: MeshListeners) {
     this.#thread = thread;
     this.#hooks = hooks;
     this.#listeners = listeners;
-    this.#held = new HeldEffects(thread, (deliveries) => this.#release(deliveries));
+    this.#embargoed = new EmbargoedEffects(thread, (deliveries) => this.#release(deliveries));
   }
 
   /** Takes the EVENT frame at `word`. */
@@ -81,25 +81,25 @@ export class EventDelivery {
         continue;
       }
       const atMs = heldMs > 0 ? nowMs + Math.min(heldMs, MAX_AHEAD_MS) : 0;
-      const hold = atMs > 0 ? holdUntil(atMs) : NO_HOLD;
+      const embargo = atMs > 0 ? embargoUntil(atMs) : NO_EMBARGO;
       lastMs = Math.max(lastMs, atMs);
       this.#pass(
         { event: { ...event, redelivered: true }, bytes: bytes.length, origin, sequence },
-        hold,
+        embargo,
       );
     }
     return lastMs;
   }
 
-  #pass(delivery: Delivery, hold: number): void {
-    const waiting = hold === NO_HOLD ? undefined : this.#held.listFor(hold);
+  #pass(delivery: Delivery, embargo: number): void {
+    const waiting = embargo === NO_EMBARGO ? undefined : this.#embargoed.listFor(embargo);
     if (waiting === undefined) this.#deliver(delivery);
     else waiting.push(delivery);
   }
 
   /** Passes on what a freeze has kept past its T. Call it at a stop, once every T has come. */
   flush(): void {
-    this.#release(this.#held.takeAll());
+    this.#release(this.#embargoed.takeAll());
   }
 
   #release(deliveries: readonly Delivery[]): number {

@@ -151,7 +151,7 @@ export class MainServices {
     const gathers = new ScatterGather(thread, cells, outbox, () => this.nodes?.operations);
     this.dispatcher = dispatcher;
     this.events = new EventDelivery(thread, hooks, listeners);
-    gathers.noteHeldUntil(this.events.redeliver(journal?.events.splice(0) ?? []));
+    gathers.noteEmbargo(this.events.redeliver(journal?.events.splice(0) ?? []));
     this.requests = requests;
     this.gathers = gathers;
     this.nodes = outside.openEndpoint?.({

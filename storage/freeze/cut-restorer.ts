@@ -32,10 +32,10 @@ import {
 import { hasSameRefs } from "../../coordination/topology/tree-move.ts";
 import { type ActorResource, keepResource } from "../../mailbox/actor-resource.ts";
 import { type Custody, MAX_CUSTODY_FRAME_BYTES } from "../../mailbox/custody.ts";
+import { embargoUntil, MAX_AHEAD_MS, NO_EMBARGO } from "../../mailbox/embargo.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { type Header, writeHeader } from "../../mailbox/header.ts";
-import { holdUntil, MAX_AHEAD_MS, NO_HOLD } from "../../mailbox/hold.ts";
 import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
 import {
   CONTROL_COUNTS_F64,
@@ -276,7 +276,7 @@ function restoreMessage(
   const slot = allocate(custody, FRAME_BYTES + whole);
   const heldMs = Math.min(message.heldMs ?? 0, MAX_AHEAD_MS);
   const flags =
-    (heldMs > 0 ? FrameFlag.HELD : 0) |
+    (heldMs > 0 ? FrameFlag.EMBARGOED : 0) |
     (isShared ? FrameFlag.SHARED : 0) |
     (firstName === undefined ? 0 : FrameFlag.NAMED) |
     (payload === undefined ? FrameFlag.NOTHING : bytes === undefined ? FrameFlag.NUMBER : 0) |
@@ -295,7 +295,7 @@ function restoreMessage(
     deadlineMs: message.leftMs === Number.POSITIVE_INFINITY ? 0 : nowMs + message.leftMs,
     release: payload !== undefined && "number" in payload ? payload.number : 0,
     payload: length,
-    hash: heldMs > 0 ? holdUntil(nowMs + heldMs) : NO_HOLD,
+    hash: heldMs > 0 ? embargoUntil(nowMs + heldMs) : NO_EMBARGO,
   };
   const at = slot + SLOT_FRAME;
   writeHeader(custody.words, custody.doubles, at, FRAME_BYTES + whole, header);

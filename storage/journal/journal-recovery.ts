@@ -13,9 +13,9 @@ import {
 import { describeTreeChanges } from "../../coordination/topology/tree-changes.ts";
 import { canMove, hasSameRefs, needsMove } from "../../coordination/topology/tree-move.ts";
 import type { SentResource } from "../../mailbox/actor-resource.ts";
+import { endOfEmbargo, isEmbargoed, NO_EMBARGO } from "../../mailbox/embargo.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
-import { endOfHold, isHeld, NO_HOLD } from "../../mailbox/hold.ts";
 import type { MessageName } from "../../mailbox/journal-entry.ts";
 import {
   ENTRY_DATA,
@@ -157,13 +157,15 @@ function keptOf(memory: EntryMemory, word: number, kind: number): Kept["value"] 
 /** Its `heldMs` is absolute here. */
 function eventAt({ words, doubles, bytes }: EntryMemory, word: number): StoredEvent {
   const from = Frame.dataByte(word);
-  const hold = Frame.hash(words, word);
+  const embargo = Frame.hash(words, word);
   return {
     origin: Frame.operation(doubles, word),
     sequence: Frame.sequence(doubles, word),
     bytes: bytes.slice(from, from + Frame.payload(words, word)),
     heldMs:
-      hold === NO_HOLD ? Number.NEGATIVE_INFINITY : endOfHold(hold, Frame.createdMs(doubles, word)),
+      embargo === NO_EMBARGO
+        ? Number.NEGATIVE_INFINITY
+        : endOfEmbargo(embargo, Frame.createdMs(doubles, word)),
   };
 }
 
@@ -200,8 +202,8 @@ export function messageAt(
     deaths: 0,
     origin: Frame.operation(doubles, word),
     // Absolute here too.
-    ...(isHeld(Frame.type(words, word)) && {
-      heldMs: endOfHold(Frame.hash(words, word), Frame.createdMs(doubles, word)),
+    ...(isEmbargoed(Frame.type(words, word)) && {
+      heldMs: endOfEmbargo(Frame.hash(words, word), Frame.createdMs(doubles, word)),
     }),
   };
   return firstName === undefined ? message : { ...message, firstName };

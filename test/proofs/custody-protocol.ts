@@ -82,7 +82,7 @@ export function custodyProtocol(
   const stepper = new Stepper();
   const stubs = {
     "actors/messaging/closed-mailboxes.js": { ClosedMailboxes: Object },
-    "actors/messaging/held-tells.js": { HeldTells: Object },
+    "actors/messaging/embargoed-tells.js": { EmbargoedTells: Object },
     "mailbox/overflow-store.js": { isOverflowed: () => false },
     "api/actor/errors.js": { MeshError: Error },
     "coordination/registry/profile.js": { observeHop: () => {} },
@@ -268,7 +268,7 @@ function dispatcherOf(parts: Parts): Module {
   };
   dispatcher.cell = { self: AGENT, state: 0, behavior: { snapshot: same, restore: same } };
   dispatcher.checkpoints = new code.Checkpoints(thread, hooks);
-  dispatcher.lifecycle = { holdForRestore: () => false };
+  dispatcher.lifecycle = { stopper: { holdForRestore: () => false } };
   dispatcher.inbox = new code.Inbox(dispatcher);
   // Its one agent has neither timers nor children.
   dispatcher.deathWatch = { holdSignals() {}, releaseSignals() {} };

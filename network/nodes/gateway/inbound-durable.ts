@@ -3,10 +3,10 @@ import { FrameRouter } from "../../../actors/sending/frame-router.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import type { CutMessage } from "../../../api/mesh/cut.ts";
 import { sectorOf } from "../../../coordination/topology/topology.ts";
+import { embargoUntil, NO_EMBARGO } from "../../../mailbox/embargo.ts";
 import { FrameFlag, FrameKind } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import { emptyHeader, type Header } from "../../../mailbox/header.ts";
-import { holdUntil, NO_HOLD } from "../../../mailbox/hold.ts";
 import { SLOT_FRAME } from "../../../mailbox/layout.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
 import { broughtSendsAt, MAX_SENDS } from "../../../mailbox/sent-digests.ts";
@@ -17,8 +17,8 @@ import type { UnfinishedMessage } from "../../../storage/journal/orphaned-journa
 import type { MessageBlock } from "../transport/message-block.ts";
 import type { LaneQueue } from "./lane-queue.ts";
 
-/** How long a held message is remembered, ms. That is far longer than any hold. */
-const HELD_MS = 60_000;
+/** How long an embargoed message is remembered, ms. That is far longer than any embargo. */
+const EMBARGOED_MS = 60_000;
 
 export type DurableName = readonly [origin: number, sequence: number];
 
@@ -51,8 +51,8 @@ export class InboundDurable {
   readonly #migrated = new AcceptedMessages(FINISHED_KEPT);
   /** Messages that this node had open when it was declared dead or went down. A successor node finishes them. */
   #leftToSuccessor = new NameMap<true>();
-  /** Held messages of which one copy may wait for its T on main, while another reaches a local sector. */
-  readonly #heldOnMain = new NameMap<true>();
+  /** Embargoed messages of which one copy may wait for its T on main, while another reaches a local sector. */
+  readonly #embargoedOnMain = new NameMap<true>();
   readonly #superseded: (name: DurableName) => void;
   readonly #thread: ThreadContext;
   readonly #journal: JournalHooks;
@@ -93,14 +93,14 @@ export class InboundDurable {
     for (const { origin, sequence, heldMs } of messages) {
       const name = [origin as number, sequence] as const;
       this.#leftToSuccessor.set(...name, true);
-      if (heldMs !== undefined && !this.isKnown(name)) this.#noteHeld(name);
+      if (heldMs !== undefined && !this.isKnown(name)) this.#noteEmbargoed(name);
     }
   }
 
-  #noteHeld(name: DurableName): void {
+  #noteEmbargoed(name: DurableName): void {
     const { wheel, nowMs } = this.#thread;
-    this.#heldOnMain.set(...name, true);
-    wheel.schedule(nowMs + HELD_MS, { onTimer: () => this.#heldOnMain.take(...name) }, 0);
+    this.#embargoedOnMain.set(...name, true);
+    wheel.schedule(nowMs + EMBARGOED_MS, { onTimer: () => this.#embargoedOnMain.take(...name) }, 0);
   }
 
   /** Marks more messages as belonging to a successor node, even those already delivered to a local agent. */
@@ -131,7 +131,7 @@ export class InboundDurable {
    * Returns true if main had delivered the message to the agent.
    */
   left(name: DurableName): boolean {
-    return this.#heldOnMain.take(...name) !== true && this.#accepted.delete(...name);
+    return this.#embargoedOnMain.take(...name) !== true && this.#accepted.delete(...name);
   }
 
   /** Forgets which messages a sector has accepted or finished on this node, so that none counts as a duplicate. */
@@ -223,8 +223,8 @@ export class InboundDurable {
       Object.assign(header, { target, source: sender, priority, ...times });
       const heldMs = (message.heldMs ?? Number.NEGATIVE_INFINITY) - offsetMs;
       if (heldMs > this.#thread.nowMs) {
-        header.flags |= FrameFlag.HELD;
-        header.hash = holdUntil(heldMs);
+        header.flags |= FrameFlag.EMBARGOED;
+        header.hash = embargoUntil(heldMs);
       }
       return this.#frames.name(header, length, name, sent);
     });
@@ -254,8 +254,8 @@ export class InboundDurable {
         header.flags |= FrameFlag.DURABLE;
         header.operation = origin;
         header.sequence = sequence;
-        const isHeld = (header.flags & FrameFlag.HELD) !== 0;
-        if (!isHeld) header.hash = NO_HOLD;
+        const isEmbargoed = (header.flags & FrameFlag.EMBARGOED) !== 0;
+        if (!isEmbargoed) header.hash = NO_EMBARGO;
         // The journal also needs room for one entry per earlier send, each no larger than an empty message.
         if (sent.length > 0 && !journal.hasRoomFor([length, ...sent.map(() => 0)])) return false;
         if (!journal.accept(header, this.#thread.codec, length)) return false;
@@ -268,7 +268,7 @@ export class InboundDurable {
           this.markDispatched(name, target);
           this.#superseded(name);
         }
-        if (isHeld) this.#noteHeld(name);
+        if (isEmbargoed) this.#noteEmbargoed(name);
       }
       // Wait for the disk even for a duplicate, because the first copy may not be written yet.
       if (then !== undefined) journal.onDisk(then);

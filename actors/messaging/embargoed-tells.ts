@@ -1,13 +1,13 @@
+import { NO_EMBARGO } from "../../mailbox/embargo.ts";
 import { FrameFlag } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
-import { NO_HOLD } from "../../mailbox/hold.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { isOverflowed } from "../../mailbox/overflow-store.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import type { LocalDelivery } from "../hooks.ts";
 import type { MailboxOverflow } from "../sending/mailbox-overflow.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import { HeldEffects } from "../thread/held-effects.ts";
+import { EmbargoedEffects } from "../thread/embargoed-effects.ts";
 import type { ClosedMailboxes } from "./closed-mailboxes.ts";
 
 /** A tell is three numbers in its list: its slot or its place in the overflow, its target, and its counted bytes. */
@@ -21,11 +21,11 @@ type Receiver = Pick<LocalDelivery, "deliver"> & {
  * The tells that wait for their T on their receiver's thread, or on main for another node. They are in custody or the
  * overflow like any waiting message, so they outlast the worker, and they count against their receivers' limits.
  */
-export class HeldTells {
+export class EmbargoedTells {
   readonly #thread: ThreadContext;
   readonly #overflow: MailboxOverflow;
   readonly #inbox: Receiver;
-  readonly #held: HeldEffects<number>;
+  readonly #embargoed: EmbargoedEffects<number>;
   /** Main has no mailboxes and no overflow. */
   readonly #isWorker: boolean;
 
@@ -33,16 +33,16 @@ export class HeldTells {
     this.#thread = thread;
     this.#overflow = overflow;
     this.#inbox = inbox;
-    this.#held = new HeldEffects(thread, (tells) => this.#release(tells));
+    this.#embargoed = new EmbargoedEffects(thread, (tells) => this.#release(tells));
     this.#isWorker = thread.view.thread !== 0;
   }
 
-  /** Keeps a tell with the flag HELD. If its T has come, it makes that an ordinary tell and returns false. */
-  hold(slot: number): boolean {
+  /** Keeps a tell with the flag EMBARGOED. If its T has come, it makes that an ordinary tell and returns false. */
+  keep(slot: number): boolean {
     const { view, mailboxes } = this.#thread;
     const { words } = view.custody;
     const at = slot + SLOT_FRAME;
-    const tells = this.#held.listFor(Frame.hash(words, at));
+    const tells = this.#embargoed.listFor(Frame.hash(words, at));
     if (tells === undefined) {
       this.#unmark(slot);
       return false;
@@ -60,14 +60,14 @@ export class HeldTells {
   /** The number of tells that wait for an agent. */
   countFor(agent: number): number {
     let count = 0;
-    for (const tells of this.#held.lists)
+    for (const tells of this.#embargoed.lists)
       for (let i = 0; i < tells.length; i += STRIDE) if (tells[i + 1] === agent) count++;
     return count;
   }
 
-  /** Passes on the held messages for the agents from `from` up to `to`, which have left this node. They keep their hold. */
+  /** Passes on the embargoed messages for the agents from `from` up to `to`, which have left this node. They keep their embargo. */
   forward(from: number, to: number): void {
-    for (const tells of this.#held.lists) {
+    for (const tells of this.#embargoed.lists) {
       const all = tells.splice(0);
       for (let i = 0; i < all.length; i += STRIDE) {
         const [entry, agent, counted] = all.slice(i, i + STRIDE);
@@ -94,7 +94,7 @@ export class HeldTells {
 
   #unmark(slot: number): void {
     const { words } = this.#thread.view.custody;
-    Frame.removeFlags(words, slot + SLOT_FRAME, FrameFlag.HELD);
-    Frame.setHash(words, slot + SLOT_FRAME, NO_HOLD);
+    Frame.removeFlags(words, slot + SLOT_FRAME, FrameFlag.EMBARGOED);
+    Frame.setHash(words, slot + SLOT_FRAME, NO_EMBARGO);
   }
 }

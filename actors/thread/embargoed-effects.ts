@@ -1,4 +1,4 @@
-import { endOfHold } from "../../mailbox/hold.ts";
+import { endOfEmbargo } from "../../mailbox/embargo.ts";
 import type { ThreadContext } from "./context.ts";
 import type { TimerTarget } from "./timer-wheel.ts";
 
@@ -6,10 +6,10 @@ import type { TimerTarget } from "./timer-wheel.ts";
 const RETRY_MS = 1;
 
 /** The effects of acts that ran ahead, while they wait on their receivers' thread for T. Those of one T keep their order. */
-export class HeldEffects<Effect> implements TimerTarget {
+export class EmbargoedEffects<Effect> implements TimerTarget {
   readonly #thread: ThreadContext;
   readonly #deliver: (effects: readonly Effect[]) => number;
-  readonly #byHold = new Map<number, Effect[]>();
+  readonly #byEmbargo = new Map<number, Effect[]>();
 
   /** `deliver` returns how many of the effects it has taken. It gets the others again a little later. */
   constructor(thread: ThreadContext, deliver: (effects: readonly Effect[]) => number) {
@@ -17,39 +17,39 @@ export class HeldEffects<Effect> implements TimerTarget {
     this.#deliver = deliver;
   }
 
-  /** The list to which an effect with this hold is added; undefined if its T has come and none waits ahead of it. */
-  listFor(hold: number): Effect[] | undefined {
-    const known = this.#byHold.get(hold);
+  /** The list to which an effect with this embargo is added; undefined if its T has come and none waits ahead of it. */
+  listFor(embargo: number): Effect[] | undefined {
+    const known = this.#byEmbargo.get(embargo);
     if (known !== undefined) return known;
     const nowMs = this.#thread.refreshClock();
-    const atMs = endOfHold(hold, nowMs);
-    return atMs > nowMs ? this.#wait(hold, [], atMs) : undefined;
+    const atMs = endOfEmbargo(embargo, nowMs);
+    return atMs > nowMs ? this.#wait(embargo, [], atMs) : undefined;
   }
 
   /** The lists of all effects that wait. */
   get lists(): Iterable<Effect[]> {
-    return this.#byHold.values();
+    return this.#byEmbargo.values();
   }
 
-  #wait(hold: number, effects: Effect[], atMs: number): Effect[] {
-    this.#byHold.set(hold, effects);
-    this.#thread.releases.schedule(atMs, this, hold);
+  #wait(embargo: number, effects: Effect[], atMs: number): Effect[] {
+    this.#byEmbargo.set(embargo, effects);
+    this.#thread.releases.schedule(atMs, this, embargo);
     return effects;
   }
 
-  onTimer(hold: number): void {
-    const effects = this.#byHold.get(hold | 0);
+  onTimer(embargo: number): void {
+    const effects = this.#byEmbargo.get(embargo | 0);
     if (effects === undefined) return;
-    this.#byHold.delete(hold | 0);
+    this.#byEmbargo.delete(embargo | 0);
     const taken = this.#deliver(effects);
     if (taken < effects.length)
-      this.#wait(hold | 0, effects.slice(taken), this.#thread.nowMs + RETRY_MS);
+      this.#wait(embargo | 0, effects.slice(taken), this.#thread.nowMs + RETRY_MS);
   }
 
   /** Removes and returns all effects, because the thread ends. */
   takeAll(): Effect[] {
-    const effects = [...this.#byHold.values()].flat() as Effect[];
-    this.#byHold.clear();
+    const effects = [...this.#byEmbargo.values()].flat() as Effect[];
+    this.#byEmbargo.clear();
     return effects;
   }
 }
