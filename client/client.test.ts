@@ -449,7 +449,7 @@ describe("keys", () => {
 
 test.each([
   [{ key: undefined }, "key: expected a string of 1 to 512 characters, got undefined"],
-  [{ token: "x" }, /expected one of .*joinToken.*, got "token"/],
+  [{ token: "x" }, /unknown option "token"; expected one of .*joinToken/],
   [{ actions: { fade: { prepare() {} } } }, "actions: expected an object of functions"],
   [{ transport: undefined, url: "localhost:7300" }, "url: expected a URL such as ws://"],
   [{ transport: undefined }, "url: expected a URL such as ws://"],

@@ -141,6 +141,8 @@ export interface NodesStatus {
   readonly nodes: readonly NodeStatus[];
   /** Nodes that were declared dead within the last hour and have not returned. */
   readonly lost: readonly LostNode[];
+  /** Live nodes whose release has another protocol, by name; absent without any. Stop them: they get no messages. */
+  readonly incompatible?: readonly string[];
   /** The option `expected` of this node. */
   readonly expected?: number;
   /** Sectors that no node runs. */

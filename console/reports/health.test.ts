@@ -336,6 +336,10 @@ test("unresponsive nodes are critical, and lost nodes need attention until they 
   ]);
   assert.equal((await nodeLine({ ...takenOver, expected: 2 }))[0], "attention");
   assert.equal((await nodeLine({ unhosted: 2 }))[0], "critical");
+  assert.deepEqual(await nodeLine({ nodes: [two], incompatible: ["old"] }), [
+    "critical",
+    "1 run the mesh; old runs an incompatible release of mesh-30k: stop it, and start it with this one",
+  ]);
   assert.equal((await nodeLine({ connected: false }))[0], "critical");
 });
 

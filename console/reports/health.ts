@@ -33,7 +33,7 @@ import { describeDown, describeFailing, failingAgents, unreachableAgents } from 
 import { diskLines } from "./disk-health.ts";
 import { failedRunLines } from "./failed-runs.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
-import { describeOutage } from "./silent-nodes.ts";
+import { describeIncompatible, describeOutage } from "./silent-nodes.ts";
 import { statusDocument } from "./status.ts";
 import { unmatchedRemark } from "./unmatched-names.ts";
 
@@ -247,7 +247,7 @@ function earlierBreakers(mesh: Mesh): string {
 function nodeLines(mesh: Mesh): readonly HealthLine[] {
   const { nodes: seen, sectors } = mesh.status();
   if (seen === undefined) return [];
-  const { nodes, lost, unhosted, connected, outage, expected = 1 } = seen;
+  const { nodes, lost, unhosted, connected, outage, expected = 1, incompatible = [] } = seen;
   const isShort = lost.length > 0 && nodes.length < expected;
   const silent = nodes.filter(({ silentMs }) => silentMs !== undefined);
   const found = present([
@@ -256,6 +256,7 @@ function nodeLines(mesh: Mesh): readonly HealthLine[] {
     ...lost.map(
       ({ name, isTakenOver }) => `${name} ${isTakenOver ? "was lost and taken over" : "lost"}`,
     ),
+    ...incompatible.map(describeIncompatible),
     isShort && `${formatNumber(expected)} are expected`,
     unhosted > 0 &&
       `no node runs ${formatNumber(unhosted)} of ${formatNumber(sectors.total)} sectors`,
@@ -267,7 +268,8 @@ function nodeLines(mesh: Mesh): readonly HealthLine[] {
   ]).join("; ");
   const isCut = silent.length > 0 || unhosted > 0 || !connected || outage !== undefined;
   const needsAttention = isShort || lost.some(({ isTakenOver }) => !isTakenOver);
-  const grade = isCut ? "critical" : needsAttention ? "attention" : "ok";
+  const isMixed = incompatible.length > 0;
+  const grade = isCut || isMixed ? "critical" : needsAttention ? "attention" : "ok";
   return [checkLine("nodes", grade, found, "status")];
 }
 

@@ -52,3 +52,8 @@ export function describeOutage({ of, isLocal, needsRestart }: NodeOutage): strin
   const fault = `this node cannot reach ${of === "nats" ? "NATS" : "the shared store"}`;
   return `${fault}, and ${isLocal ? "sends its clients away" : "calls wait"}`;
 }
+
+/** Names a node of another protocol, and the fix. */
+export function describeIncompatible(name: string): string {
+  return `${name} runs an incompatible release of mesh-30k: stop it, and start it with this one`;
+}

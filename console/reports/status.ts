@@ -15,7 +15,7 @@ import { type Style, styleState } from "../terminal/style.ts";
 import { type Concern, concernLines, recommendationFor } from "./concerns.ts";
 import { type KindTable, kindLines } from "./kind-counts.ts";
 import { describeT, type WaitingOperations } from "./open-operations.ts";
-import { describeOutage } from "./silent-nodes.ts";
+import { describeIncompatible, describeOutage } from "./silent-nodes.ts";
 
 /** The status as `status --json` and the end of `start --json` print it. */
 export interface StatusDocument extends Omit<MeshStatus, "workers" | "lastCascadeMs"> {
@@ -143,7 +143,7 @@ const SHOWN_NODES = 8;
 /** Empty for a single-process mesh. */
 function nodeLines({ nodes, sectors }: StatusDocument, style: Style): string[] {
   if (nodes === undefined) return [];
-  const { nodes: all, lost, unhosted, connected, copied, outage } = nodes;
+  const { nodes: all, lost, unhosted, connected, copied, outage, incompatible = [] } = nodes;
   const lines = all.slice(0, SHOWN_NODES).map(({ name, here, sectors: own, ...node }) => {
     const way = node.latencyMs === undefined ? "" : `, ${node.latencyMs.toFixed(1)}ms latency`;
     const role = node.orchestrator ? ", orchestrator" : "";
@@ -161,6 +161,8 @@ function nodeLines({ nodes, sectors }: StatusDocument, style: Style): string[] {
     const since = `lost since ${formatMoment(sinceMs)}`;
     lines.push(`Node ${name}: ${isTakenOver ? `${since}, taken over` : style.red(since)}`);
   }
+  for (const name of incompatible.slice(0, SHOWN_NODES))
+    lines.push(style.red(`Node ${describeIncompatible(name)}`));
   if (unhosted > 0)
     lines.push(
       style.red(`No node runs ${formatNumber(unhosted)} of ${formatNumber(sectors.total)} sectors`),

@@ -25,7 +25,7 @@ import { EndedAgents } from "./ended-agents.ts";
 import type { ArrivalBarrier } from "./gateway/arrival-barrier.ts";
 import type { PeerState } from "./gateway/part-faults.ts";
 import type { HandoverPhase } from "./gateway/sector-migration.ts";
-import { discoverNodes, refuseUntrusted } from "./leases/join-checks.ts";
+import { discoverNodes, refuseIncompatible, refuseUntrusted } from "./leases/join-checks.ts";
 import type { LeaseChange } from "./leases/lease-change.ts";
 import type { AgendaSlot, LeaseRecord, LeaseWrite, NodeRecord } from "./leases/lease-records.ts";
 import { agendaIndexOf, CONFIG_KEY, keyOf, nodeKey, ORCHESTRATOR } from "./leases/lease-records.ts";
@@ -188,7 +188,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
     // A node that is expected or was lost may have started unseen, and have taken over.
     const isAlone =
       options.expected <= 1 &&
-      lost.size + peers.all.length === 0 &&
+      lost.size + peers.all.length + leases.incompatible.length === 0 &&
       leases.held === sectors &&
       leases.nodes.every((node) => node.name === name);
     const untilMs = isAlone ? Number.POSITIVE_INFINITY : leases.validUntilMs;
@@ -563,6 +563,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
       while (clock.nowMs() < endMs) {
         signal?.throwIfAborted();
         refuseUntrusted(leases);
+        refuseIncompatible(leases);
         const failure = endpoint.storeFailure();
         if (failure !== undefined) throw failure;
         if (isSettled()) return;

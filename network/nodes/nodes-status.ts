@@ -27,6 +27,9 @@ export function nodesStatus(parts: StatusParts): NodesStatus {
   for (let sector = 0; sector < endpoint.topology.sectors; sector++)
     if (leases.hostOf(sector) === undefined) unhosted++;
   for (const [name, { sinceMs }] of lost) if (clock.nowMs() - sinceMs > LOST_MS) lost.delete(name);
+  const incompatible = leases.incompatible.flatMap(({ name, hasRenewed }) =>
+    hasRenewed ? name : [],
+  );
   return {
     name: leases.name,
     connected: bus.connected,
@@ -34,6 +37,7 @@ export function nodesStatus(parts: StatusParts): NodesStatus {
     sharedStore: bus.sharedStore,
     nodes: leases.nodes.map((node) => statusOf(node, parts)),
     lost: Array.from(lost.values(), (node) => withDates(clock, node, "sinceMs")),
+    ...(incompatible.length > 0 && { incompatible }),
     expected: parts.options.expected,
     unhosted,
     held: endpoint.gateway.held,

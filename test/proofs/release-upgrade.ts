@@ -1,6 +1,8 @@
-// A rolling upgrade from the last release and a rollback to it, under bank transfers. Needs a clone with its history.
+// An upgrade of two nodes from the last release by a full stop, under bank transfers and with operations that wait.
+// Needs a clone with its history.
+import assert from "node:assert/strict";
 import { execSync } from "node:child_process";
-import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -8,66 +10,141 @@ import { Bank } from "../support/bank.ts";
 import { until } from "../support/mesh.ts";
 import { NatsServer } from "../support/nats-server.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
-import { count, type Proof } from "./proof.ts";
+import { count, type Proof, type Row } from "./proof.ts";
 
-const RELEASE = "dcaacd7d";
+const RELEASE = "ebd200d4";
 const PROJECT = fileURLToPath(new URL("../../", import.meta.url));
+const PROGRAM = "test/support/bank-process.mjs";
+const PUMP = "test/agents/dosing-pump.mjs";
+const PUMPS = [1, 2, 3, 4].flatMap((line) => [1, 2].map((n) => `line-${line}/pump-${n}`));
+const COUNTERS = ["a", "b", "c", "d", "e", "f"];
+/** How long the operations wait, ms. The old nodes stop within that time. */
+const WAIT_MS = 30_000;
+const PATIENCE_MS = 120_000;
 
-async function roll(bank, root, cleanUps, tell) {
+interface Upgrade {
+  readonly fault: string;
+  readonly stop: (nodes) => Promise<unknown>;
+  readonly sharedStore?: "jetstream";
+  /** As on a hosting platform: no NATS, and each start has a new name and an empty disk. */
+  readonly isHosted?: true;
+}
+
+async function stopGracefully(node): Promise<void> {
+  await node.ask("rest");
+  await node.ask("stop");
+  await node.kill();
+}
+
+async function stopInTurn(nodes): Promise<void> {
+  for (const node of nodes) await stopGracefully(node);
+}
+
+const stopTogether = (nodes) => Promise.all(nodes.map(stopGracefully));
+
+const UPGRADES: readonly Upgrade[] = [
+  { fault: "stopped together", stop: stopTogether },
+  { fault: "stopped in turn", stop: stopInTurn },
+  { fault: "killed", stop: (nodes) => Promise.all(nodes.map((node) => node.kill())) },
+  { fault: "stopped together, with JetStream", stop: stopTogether, sharedStore: "jetstream" },
+  { fault: "stopped in turn, and replaced without disks", stop: stopInTurn, isHosted: true },
+];
+
+/** Builds the release in `directory`, with this commit's test program. */
+function buildRelease(directory: string): void {
+  mkdirSync(directory);
   execSync(`git archive ${RELEASE} | tar -x -C "$TARGET"`, {
     cwd: PROJECT,
-    env: { ...process.env, TARGET: root },
+    env: { ...process.env, TARGET: directory },
   });
-  symlinkSync(join(PROJECT, "node_modules"), join(root, "node_modules"));
+  symlinkSync(join(PROJECT, "node_modules"), join(directory, "node_modules"));
   execSync(`node -e "import('./scripts/bundle.mjs').then(({ bundle }) => bundle())"`, {
-    cwd: root,
+    cwd: directory,
   });
+  for (const file of [PROGRAM, PUMP]) copyFileSync(join(PROJECT, file), join(directory, file));
+}
+
+async function upgrade({ stop, sharedStore, isHosted }: Upgrade, release, root, bank, cleanUps) {
   const [nats, postgres] = [await NatsServer.start(), await PostgresServer.start()];
   cleanUps.push(() => Promise.all([nats.stop(), postgres.stop()]));
-  const nodes = {};
-  const steps = [root, PROJECT, root, PROJECT].flatMap((code) => [
-    ["a", code],
-    ["b", code],
-  ]);
-  for (const [name, code] of steps) {
-    await nodes[name]?.ask("rest");
-    await nodes[name]?.ask("stop");
-    await nodes[name]?.kill();
-    const options = {
-      maxActive: 32,
-      workers: 1,
-      dataDir: join(root, `data-${name}`),
-      store: { url: postgres.url(), password: OWNER_PASSWORD, node: name },
-      nodes: { join: nats.url, secret: "s".repeat(32), name, leaseMs: 4000 },
-    };
-    nodes[name] = await bank.start(options, join(code, "test/support/bank-process.mjs"));
-    // An older node gets sectors only when no newer one is left.
-    const hasSectors = async () => (await nodes[name].ask("sectors")) > 0;
-    if (code === PROJECT || name === "b") await until("a sector", hasSectors, 90_000);
-    await nodes[name].transfer();
-    await bank.progress(300);
-    tell(`${name} runs ${code === root ? RELEASE : "this build"}`);
-  }
-  for (const node of Object.values(nodes)) await node.ask("rest");
-  await bank.audit(nodes.a);
+  const start = (name, code) =>
+    bank.start(
+      {
+        agent: join(code, PUMP),
+        tree: { line: { clusters: 4, agents: { pump: 2 } } },
+        maxActive: 64,
+        workers: 1,
+        dataDir: join(root, name),
+        store: { url: postgres.url(), password: OWNER_PASSWORD, node: name },
+        nodes: {
+          ...(!isHosted && { join: nats.url, sharedStore }),
+          name,
+          secret: "s".repeat(32),
+          leaseMs: 4000,
+          expected: 2,
+        },
+      },
+      join(code, PROGRAM),
+    );
+
+  const old = await Promise.all(["a", "b"].map((name) => start(name, release)));
+  for (const node of old) await node.transfer();
+  await bank.progress(300);
+  await assert.rejects(start("early", PROJECT), /MESH_NODE_PROTOCOL/);
+  await bank.progress(300);
+  for (const key of COUNTERS) await old[0].ask("counter", key, "add");
+  await old[0].ask("planDose", "now", Date.now() + 1000);
+  const doses = async (node) => new Set(await node.ask("doses", PUMPS));
+  await until("the first dose", async () => !(await doses(old[0])).has(0), PATIENCE_MS);
+  const atMs = Date.now() + WAIT_MS;
+  for (const [i, node] of old.entries()) await node.ask("planDose", `dose-${i}`, atMs);
+  await old[0].ask("planCount", atMs);
+  // A waiting operation confirms nothing to its caller, so the kill needs time for it to be stored.
+  await bank.progress(300);
+  await stop(old);
+  assert.ok(Date.now() < atMs, "the nodes have stopped while the operations waited");
+
+  const names = isHosted ? ["c", "d"] : ["a", "b"];
+  const nodes = await Promise.all(names.map((name) => start(name, PROJECT)));
+  for (const node of nodes) await node.transfer();
+  await bank.progress(300);
+  for (const node of nodes) await node.ask("rest");
+  await bank.audit(nodes[0]);
+  const haveEnded = async () =>
+    Date.now() > atMs &&
+    (await Promise.all(nodes.map((node) => node.ask("operations")))).flat().length === 0;
+  await until("the operations' end", haveEnded, PATIENCE_MS);
+  assert.deepEqual(await doses(nodes[1]), new Set([3]));
+  for (const key of COUNTERS) assert.equal(await nodes[1].ask("counter", key, "read"), 2);
 }
 
 export const releaseUpgrade: Proof = {
   name: "release-upgrade",
-  question: "Do nodes of the last release and of this one run one mesh without a loss?",
+  question: "Does an upgrade of two nodes from the last release by a full stop lose nothing?",
   run: async ({ tell }) => {
     const root = mkdtempSync(join(tmpdir(), "mesh-release-"));
-    const cleanUps = [() => rmSync(root, { recursive: true, force: true, maxRetries: 5 })];
-    const bank = new Bank((end) => cleanUps.push(end));
-    const violation = await roll(bank, root, cleanUps, tell).catch((error) => error.message);
-    for (const cleanUp of cleanUps.reverse()) await cleanUp();
-    return [
-      {
-        fault: `two nodes upgraded from commit ${RELEASE}, rolled back and upgraded again, one at a time`,
-        count: count(bank.acknowledged, "acknowledged transfers"),
-        outcome: violation ?? "0 lost, 0 twice",
-        holds: violation === undefined,
-      },
-    ];
+    const release = join(root, "release");
+    const rows: Row[] = [];
+    try {
+      buildRelease(release);
+      for (const [i, each] of UPGRADES.entries()) {
+        const cleanUps = [];
+        const bank = new Bank((end) => cleanUps.push(end));
+        const violation = await upgrade(each, release, join(root, `${i}`), bank, cleanUps).catch(
+          (error) => error.message,
+        );
+        for (const cleanUp of cleanUps.reverse()) await cleanUp();
+        tell(`${each.fault}: ${violation ?? "nothing was lost"}`);
+        rows.push({
+          fault: `two nodes of commit ${RELEASE} ${each.fault}`,
+          count: `${count(bank.acknowledged, "acknowledged transfers")}, 3 waiting operations`,
+          outcome: violation ?? "0 lost, 0 twice",
+          holds: violation === undefined,
+        });
+      }
+    } finally {
+      rmSync(root, { recursive: true, force: true, maxRetries: 5 });
+    }
+    return rows;
   },
 };

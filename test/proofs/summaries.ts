@@ -14,6 +14,11 @@ export const SUMMARIES: Readonly<Record<string, Summary>> = {
     counted: ["asks", "one-way calls"],
     held: "every healthy agent was served; no state was wrong",
   },
+  "release-upgrade": {
+    done: "two nodes of the last release stopped or killed in five ways, then started with this one",
+    counted: ["acknowledged transfers", "waiting operations"],
+    held: "none lost, none twice",
+  },
   interleavings: {
     done: "the shared-memory protocols stepped through their interleavings, with thread deaths",
     counted: ["states", "mutants"],

@@ -10,6 +10,11 @@ const mesh = await createMesh({
   log: "silent",
   ...(from && { from: await readCut(from) }),
   ...options,
+}).catch(async (error) => {
+  await new Promise((sent) =>
+    process.send({ id: 0, error: `${error.code} ${error.message}` }, sent),
+  );
+  process.exit(1);
 });
 
 if (clientPort !== undefined)
@@ -23,6 +28,7 @@ const FORMS = [
   ["refusedTransfer"],
 ];
 const LANES = 8;
+const WINDOW_MS = 120_000;
 let isResting = false;
 let lanes = [];
 let server;
@@ -65,6 +71,18 @@ const actions = {
     await back;
   },
   counter: (key, action) => mesh.get("counter", key, { timeoutMs: 1000 })[action](),
+  planDose(id, atMs) {
+    const options = { select: "pump", strategy: "parallel", windowMs: WINDOW_MS };
+    // The process usually stops before the operation ends.
+    mesh.cascade({ id, payload: "dose", at: new Date(atMs) }, options).catch(() => {});
+  },
+  planCount(atMs) {
+    const counters = mesh.all("counter", { at: new Date(atMs), windowMs: WINDOW_MS });
+    counters.add().catch(() => {});
+  },
+  doses: (pumps) =>
+    Promise.all(pumps.map(async (pump) => (await mesh.ask(pump, 0, { timeoutMs: 20_000 })).value)),
+  operations: () => mesh.operations.list().map(({ id }) => id),
   sectors: () => mesh.nodes.status().nodes.find(({ here }) => here)?.sectors,
   ledgers: (keys) => Promise.all(keys.map((key) => mesh.get("ledger", key).ids())),
   /** Resolves with the backup's path, or with the command's error. */

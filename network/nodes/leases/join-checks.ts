@@ -1,14 +1,27 @@
 /** Checks made when a node joins, which may refuse it. */
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { Clock } from "../../../api/actor/ports.ts";
+import { MARGIN } from "./lease-records.ts";
 import type { SectorLeases } from "./sector-leases.ts";
 
-/** Waits to see which nodes in the bucket are alive. Rejects with MESH_NODE_NAME if one has this node's name. */
+/** How often the records of nodes of another protocol are checked for a renewal, ms. */
+const POLL_MS = 25;
+
+/**
+ * Waits to see which nodes in the bucket are alive, before this node writes anything. Rejects with MESH_NODE_PROTOCOL if
+ * one has another protocol, and with MESH_NODE_NAME if one has this node's name.
+ */
 export async function discoverNodes(
   leases: SectorLeases,
   clock: Clock,
   wait: (ms: number) => Promise<void>,
 ): Promise<void> {
+  // A crashed node leaves its record, so only a renewal refuses the start.
+  const beganMs = clock.nowMs();
+  while (leases.incompatible.some(({ leaseMs }) => clock.nowMs() - beganMs < leaseMs * MARGIN)) {
+    await wait(POLL_MS);
+    refuseIncompatible(leases);
+  }
   const nodeWithSameName = (): { readonly beat: number } | undefined =>
     leases.nodes.find(({ name }) => name === leases.name);
   const before = nodeWithSameName();
@@ -25,6 +38,17 @@ export async function discoverNodes(
       `nodes.name: expected a name that no other node has, got ${leases.name}, which is in use; use --node NAME`,
     );
   }
+}
+
+/** Throws MESH_NODE_PROTOCOL if a node of another protocol is known to be alive. */
+export function refuseIncompatible({ incompatible }: SectorLeases): void {
+  const other = incompatible.find(({ hasRenewed }) => hasRenewed);
+  if (other === undefined) return;
+  throw new MeshError(
+    "MESH_NODE_PROTOCOL",
+    `nodes: node ${other.name} runs a release of mesh-30k with another protocol between nodes; ` +
+      "stop all nodes, then start the new release on each",
+  );
 }
 
 /** Throws MESH_JOIN_SECRET if all other live nodes fail authentication. Each side would take the other's sectors. */

@@ -11,11 +11,10 @@
 import type { MessagingKind, SharedConfig } from "../../../api/mesh/node-api.ts";
 
 /**
- * The version of the protocol between nodes, which says what a node can read. Version 2 adds the headers of calls, 3
- * adds patched records, 4 adds stored arguments and watched queries, 5 adds avoided names, 6 adds records with results,
- * 7 adds avoided kinds, and 8 adds operations that have an id, are routed at their sends or act ahead.
+ * The version of the protocol between nodes. A node works only with nodes of its own version, so raise it with every
+ * change to their messages, their requests or what they store for each other.
  */
-export const NODE_PROTOCOL = 8;
+export const NODE_PROTOCOL = 9;
 
 /** A node's heartbeat record. `dead` is written by another node, or by the node itself when it leaves. */
 export interface NodeRecord {
@@ -24,11 +23,11 @@ export interface NodeRecord {
   readonly state: "alive" | "draining" | "dead";
   /** This node's lease duration, ms. Other nodes use it instead of their own when judging this node. */
   readonly leaseMs: number;
-  /** See {@link NODE_PROTOCOL}. Absent for a node of version 0.1.0. */
-  readonly protocol?: number;
-  /** Whether the node can exchange messages. Absent with JetStream, and for a node of version 0.2.0 or earlier. */
+  /** See {@link NODE_PROTOCOL}. */
+  readonly protocol: number;
+  /** Whether the node can exchange messages. Absent with JetStream. */
   readonly connected?: boolean;
-  /** The server that carries the node's messages. Absent for version 0.4.0 or earlier, which uses NATS. */
+  /** The server that carries the node's messages. Default: NATS. */
   readonly messaging?: MessagingKind;
   /** The node has newer code than another, and gets no sectors for balance yet; see `NodeOptions.upgradeDelayMs`. */
   readonly delaysUpgrade?: true;

@@ -65,6 +65,21 @@ interface LeaseEntry {
   needs?: string | undefined;
 }
 
+interface NodeEntry {
+  readonly record: NodeRecord;
+  revision: number;
+  changedMs: number;
+  /** The node has written again since its record was first read. A crashed node leaves a record too. */
+  readonly hasRenewed: boolean;
+}
+
+/** A node of another protocol that is not declared dead. */
+export interface IncompatibleNode extends Pick<NodeRecord, "leaseMs"> {
+  readonly name: string;
+  /** Whether it is known to be alive. */
+  readonly hasRenewed: boolean;
+}
+
 /** A node whose records fail authentication. */
 interface Stranger {
   readonly revision: number;
@@ -75,10 +90,14 @@ interface Stranger {
 /** Maximum lease writes in flight. */
 const WRITES = 64;
 
+function isCompatible({ protocol }: NodeRecord): boolean {
+  return protocol === NODE_PROTOCOL;
+}
+
 /** One node's view of the leases. */
 export class SectorLeases {
   readonly #options: LeaseOptions;
-  readonly #nodes = new Map<string, { record: NodeRecord; revision: number; changedMs: number }>();
+  readonly #nodes = new Map<string, NodeEntry>();
   readonly #untrusted = new Map<string, Stranger>();
   readonly #entries: LeaseEntry[];
   readonly #changes: LeaseChange[] = [];
@@ -180,21 +199,23 @@ export class SectorLeases {
     return this.#write(leaseId, recordOf(record, states));
   }
 
-  /** The holder of a lease; undefined if it has no live holder. */
+  /** The holder of a lease; undefined if it has no live holder of this node's protocol. */
   hostOf(leaseId: number): LeaseHolder | undefined {
     const { record } = this.#entries[leaseId];
     if (record?.node === undefined || record.incarnation === undefined) return undefined;
     if (!this.isUp(record.node, record.incarnation)) return undefined;
+    const seen = this.#nodes.get(record.node)?.record;
+    if (record.node !== this.name && seen !== undefined && !isCompatible(seen)) return undefined;
     return { node: record.node, incarnation: record.incarnation, epoch: record.epoch };
   }
 
-  /** The known nodes that are not dead, sorted by name. */
+  /** The known nodes of this node's protocol that are not dead, sorted by name. */
   get nodes(): readonly SeenNode[] {
     const counts = new Map<string, number>();
     for (const { record } of this.#entries.slice(0, this.#options.sectors))
       if (record?.node !== undefined) counts.set(record.node, (counts.get(record.node) ?? 0) + 1);
     return [...this.#nodes]
-      .filter(([, { record }]) => record.state !== "dead")
+      .filter(([, { record }]) => record.state !== "dead" && isCompatible(record))
       .map(([name, { record, changedMs }]) => ({
         ...record,
         name,
@@ -202,6 +223,13 @@ export class SectorLeases {
         sectors: counts.get(name) ?? 0,
       }))
       .sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  /** These get no link and no sector from this node. The leases that they have taken stay theirs until they expire. */
+  get incompatible(): readonly IncompatibleNode[] {
+    return [...this.#nodes]
+      .filter(([, { record }]) => record.state !== "dead" && !isCompatible(record))
+      .map(([name, { record, hasRenewed }]) => ({ name, leaseMs: record.leaseMs, hasRenewed }));
   }
 
   /** The longest lease of any live node, ms. Any node that is silent for this long has expired. */
@@ -527,7 +555,12 @@ export class SectorLeases {
       seen?.record.incarnation === record.incarnation && seen.record.state === record.state;
     const before = isRenewal ? [] : this.#leasesOf(name);
     this.#untrusted.delete(name);
-    this.#nodes.set(name, { record, revision, changedMs: nowMs });
+    const hasRenewed =
+      seen !== undefined &&
+      (seen.hasRenewed ||
+        seen.record.beat !== record.beat ||
+        seen.record.incarnation !== record.incarnation);
+    this.#nodes.set(name, { record, revision, changedMs: nowMs, hasRenewed });
     if (name === this.name) this.#onLocalRecord(record);
     for (const leaseId of before)
       if (this.hostOf(leaseId) === undefined) this.#reportChange(leaseId);
