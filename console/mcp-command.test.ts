@@ -27,10 +27,10 @@ test("stdout carries only the protocol, and the end of stdin exits with 0", asyn
   assert.hasAllKeys(result.capabilities, ["tools", "resources", "completions"]);
 });
 
-test("an invalid line is reported on stderr, and the next one is answered", async () => {
-  client.type("status", JSON.stringify(INITIALIZE));
+test("plain text is skipped, an invalid message is reported on stderr, and the next one is answered", async () => {
+  client.type("status", '{"status":true}', JSON.stringify(INITIALIZE));
   await client.hears(/"id":1/);
-  assert.match(client.talk, /mcp: .*not valid JSON/);
+  assert.match(client.talk, /serving the mesh.*\nmcp: \S/);
   client.stdin.end();
   assert.equal(await ended, 0);
 });

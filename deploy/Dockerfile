@@ -18,7 +18,7 @@ COPY package.json package-lock.json ./
 RUN npm ci --omit=dev --ignore-scripts \
   && npm install --prefix /beside --ignore-scripts \
     @nats-io/kv@3.4.0 @nats-io/transport-node@3.4.0 @a2a-js/sdk@1.3.0 mqtt@5.17.0 \
-    @modelcontextprotocol/sdk@1.32.3 @modelcontextprotocol/server@2.6.0 \
+    @modelcontextprotocol/server@2.6.0 \
   && npm cache clean --force
 
 FROM node:24-bookworm-slim

@@ -31,8 +31,9 @@ import type { Fields } from "./json-fields.ts";
 import type { RequestOutcome } from "./limit/adaptive-limit.ts";
 import type { Amount, BudgetTree } from "./llm-budget.ts";
 import { HOUR_MS, type ModelSettings, NANO_USD } from "./model-settings.ts";
-import { CallerError, type ChatTransport, NOT_A_COMPLETION } from "./openai-transport.ts";
+import { CallerError, type ChatTransport } from "./openai-transport.ts";
 import type { OutputFormat, OutputRequest } from "./output-formats.ts";
+import { NOT_A_COMPLETION } from "./response-body.ts";
 import type { Slot, SlotClient } from "./slot-client.ts";
 import { askUnderBudget, askUnlimited, type LimitTraits } from "./token-limits.ts";
 

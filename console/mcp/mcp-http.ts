@@ -16,15 +16,9 @@ import type { HttpCommands } from "../http/http-commands.ts";
 import { addressOf } from "../http/principal.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import { Confirmations } from "./mcp-confirmations.ts";
-import { loadMcpSdk, type McpHttpEnd, type McpSdk, serveHttp } from "./mcp-sdk.ts";
+import { loadMcpSdk, type McpSdk } from "./mcp-sdk.ts";
 import { McpSession } from "./mcp-session.ts";
-import {
-  answerStateless,
-  FIRST_STATELESS_REVISION,
-  loadStatelessSdk,
-  NO_STATELESS_SDK,
-  type StatelessSdk,
-} from "./mcp-stateless.ts";
+import { answerStateless, type McpHttpEnd, serveHttp } from "./mcp-transports.ts";
 
 /** Maximum concurrent sessions. A new one evicts the session that has been idle longest. */
 export const MAX_MCP_SESSIONS = 32;
@@ -34,6 +28,8 @@ export const MCP_IDLE_MS: number = 30 * 60_000;
 const SWEEP_MS = 60_000;
 
 const SESSION_HEADER = "mcp-session-id";
+/** The first revision without sessions. Revisions are dates, so they sort as text. */
+const FIRST_STATELESS_REVISION = "2026-07-28";
 
 /** What {@link McpHttp} needs. */
 export interface McpHttpOptions {
@@ -65,7 +61,6 @@ export class McpHttp {
   /** Initialized sessions. */
   readonly #open = new Set<Open>();
   #sdk: Promise<McpSdk> | undefined;
-  #statelessSdk: Promise<StatelessSdk | undefined> | undefined;
   /** Shared by the clients without a session, which cannot be told apart. */
   readonly #confirmations: Confirmations;
   #sweeping: NodeJS.Timeout | undefined;
@@ -78,9 +73,14 @@ export class McpHttp {
 
   /** Handles a request. Throws HttpError if no session can take it, or CONSOLE_NO_MCP if the SDK is missing. */
   async answer(request: IncomingMessage, response: ServerResponse, mesh: Mesh): Promise<void> {
-    if (isStateless(request)) return this.#answerStateless(request, response, mesh);
     this.#sdk ??= loadMcpSdk();
     const sdk = await this.#sdk;
+    for (const [name, value] of Object.entries(SAFE_HEADERS)) response.setHeader(name, value);
+    if (isStateless(request)) {
+      const from = addressOf(request);
+      const session = this.#session(mesh, () => from, this.#confirmations);
+      return answerStateless(sdk, session, request, response);
+    }
     this.#sweep();
     const given = request.headers[SESSION_HEADER];
     const open = given === undefined ? await this.#begin(sdk, request, mesh) : this.#known(given);
@@ -90,7 +90,6 @@ export class McpHttp {
       open.inFlight--;
       open.lastMs = this.#options.nowMs();
     });
-    for (const [name, value] of Object.entries(SAFE_HEADERS)) response.setHeader(name, value);
     await open.end.answer(request, response);
     // A session that failed to initialize can never be used again.
     if (!this.#open.has(open)) await open.end.close();
@@ -124,25 +123,6 @@ export class McpHttp {
       from: addressOf(request),
     };
     return open;
-  }
-
-  async #answerStateless(
-    request: IncomingMessage,
-    response: ServerResponse,
-    mesh: Mesh,
-  ): Promise<void> {
-    this.#statelessSdk ??= loadStatelessSdk();
-    const sdk = await this.#statelessSdk;
-    // After a 400, a client that knows an earlier revision tries that.
-    if (sdk === undefined) throw new HttpError(400, "CONSOLE_NO_MCP", NO_STATELESS_SDK);
-    for (const [name, value] of Object.entries(SAFE_HEADERS)) response.setHeader(name, value);
-    const from = addressOf(request);
-    await answerStateless(
-      sdk,
-      this.#session(mesh, () => from, this.#confirmations),
-      request,
-      response,
-    );
   }
 
   #session(mesh: Mesh, from: () => string, confirmations?: Confirmations): McpSession {

@@ -13,7 +13,8 @@ import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { COMMANDS } from "../cli/commands.ts";
 import { isServedRemotely } from "../command/command.ts";
 import { localLine } from "../command/line.ts";
-import { loadMcpSdk, serve } from "./mcp-sdk.ts";
+import { loadMcpSdk } from "./mcp-sdk.ts";
+import { serverOf } from "./mcp-server.ts";
 import { MAX_CALLS, McpSession } from "./mcp-session.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";
@@ -39,7 +40,9 @@ async function connect(answer?: (request: ElicitRequest) => ElicitResult): Promi
   const session = new McpSession({ line, commands: COMMANDS, nowMs: () => nowMs });
   const [here, there] = InMemoryTransport.createLinkedPair();
   const sdk = await loadMcpSdk();
-  await serve(sdk, session, there, (trouble) => assert.fail(trouble));
+  const server = serverOf(sdk, session, "legacy");
+  server.onerror = ({ message }) => assert.fail(message);
+  await server.connect(there);
   const capabilities = answer === undefined ? {} : { elicitation: {} };
   const client = new Client({ name: "test", version: "1" }, { capabilities });
   if (answer !== undefined) client.setRequestHandler(ElicitRequestSchema, answer);
@@ -393,7 +396,7 @@ describe("resources", () => {
     const client = await connect();
     for (const uri of ["mesh://worker/worker-1", "mesh://sector/sector-9"]) {
       const error = await client.readResource({ uri }).then(() => "", String);
-      assert.include(error, `-32002: no resource ${uri}`);
+      assert.include(error, `-32602: no resource ${uri}`);
     }
   });
 
@@ -413,7 +416,7 @@ describe("the library", () => {
       code: "ERR_MODULE_NOT_FOUND",
     });
     const error = await loadMcpSdk(() => Promise.reject(absent)).then(() => "", String);
-    assert.match(error, /not installed: npm install @modelcontextprotocol\/sdk@1\.32\.3$/);
+    assert.match(error, /not installed: npm install @modelcontextprotocol\/server@2\.6\.0$/);
   });
 
   test("reports its own error when it is broken in another way", async () => {

@@ -1,115 +1,52 @@
 /**
- * MCP from revision 2026-07-28 on, which has no `initialize` and no sessions: each request names its revision and
- * its client's capabilities. Only this file imports the optional SDK for it; mcp-sdk.ts serves earlier revisions.
+ * The MCP server's tools and resources, for clients of two eras. The SDK handles the protocol, and mcp-session.ts
+ * supplies the content.
+ *
+ * A `legacy` client, up to revision 2025-11-25, has a session, and the server asks its user during the call. A `modern`
+ * client has none, and each request names its capabilities:
  *
  *   change, client can ask the user ──▶ `input_required`: the question, and a token as the request's state
  *   the same call with the answer   ──▶ command, if it is a yes and the token is for this call
  */
-import type { IncomingMessage, ServerResponse } from "node:http";
-import { Readable } from "node:stream";
-import { pipeline } from "node:stream/promises";
-import type { Server, ServerContext, Tool } from "@modelcontextprotocol/server";
 import { isRecord } from "../../coordination/primitives/values.ts";
-import { consoleBody, MAX_BODY_BYTES } from "../http/http-arguments.ts";
+import { packageVersion } from "../../platform/version.ts";
 import { codeOf, errorMessageOf } from "../terminal/exit.ts";
-import type { Input, Output } from "../terminal/streams.ts";
-import { listResources, TEMPLATES } from "./mcp-resources.ts";
-import {
-  ANSWER_SCHEMA,
-  completionOf,
-  MAX_REQUEST_BYTES,
-  type McpServer,
-  serverOptions,
+import { CONFIRM_WITHIN_MS } from "./mcp-confirmations.ts";
+import { completions, listResources, PAGE, TEMPLATES } from "./mcp-resources.ts";
+import type {
+  CompleteRequest,
+  ElicitRequestFormParams,
+  McpSdk,
+  ProtocolEra,
+  Server,
+  ServerContext,
+  Tool,
 } from "./mcp-sdk.ts";
 import type { McpCaller, McpResult, McpSession } from "./mcp-session.ts";
 import { CONFIRM, toolsOf } from "./mcp-tools.ts";
 
-/** The first revision without sessions. Revisions are dates, so they sort as text. */
-export const FIRST_STATELESS_REVISION = "2026-07-28";
-/** Every request of such a revision has this key in its `_meta`. */
-export const REVISION_KEY = "io.modelcontextprotocol/protocolVersion";
-/** What to say if {@link loadStatelessSdk} finds nothing. */
-export const NO_STATELESS_SDK: string = `clients of MCP ${FIRST_STATELESS_REVISION} need a package that is not installed: npm install @modelcontextprotocol/server@2.6.0`;
-
 /** The name of the question among a result's input requests. */
 const QUESTION = "confirmation";
 
-/** The loaded SDK. */
-export type StatelessSdk = typeof import("@modelcontextprotocol/server") &
-  Pick<typeof import("@modelcontextprotocol/server/stdio"), "serveStdio" | "StdioServerTransport">;
+const INSTRUCTIONS =
+  "Manages a running mesh of agents. Start with status; agents have addresses such as " +
+  "sector-7/cluster-4/agent-12, and why and inspect describe one. Commands that change the mesh are previewed " +
+  "first and run only after confirmation.";
 
-/** Loads the SDK; undefined if it is not installed. */
-export async function loadStatelessSdk(): Promise<StatelessSdk | undefined> {
-  try {
-    const [server, { serveStdio, StdioServerTransport }] = await Promise.all([
-      import("@modelcontextprotocol/server"),
-      import("@modelcontextprotocol/server/stdio"),
-    ]);
-    return { ...server, serveStdio, StdioServerTransport };
-  } catch (error) {
-    if (codeOf(error) === "ERR_MODULE_NOT_FOUND") return undefined;
-    throw error;
-  }
-}
+/** The form on which a user confirms a change. */
+const ANSWER_SCHEMA: ElicitRequestFormParams["requestedSchema"] = {
+  type: "object",
+  properties: { yes: { type: "boolean", title: "Run the command", default: false } },
+  required: ["yes"],
+};
 
-/** Serves a client over stdio. `onError` receives protocol errors. */
-export function serveStatelessStreams(
-  sdk: StatelessSdk,
-  session: McpSession,
-  stdin: Input,
-  stdout: Output,
-  onError: (sentence: string) => void,
-): McpServer {
-  const transport = new sdk.StdioServerTransport(stdin, stdout, {
-    maxBufferSize: MAX_REQUEST_BYTES,
-  });
-  const served = sdk.serveStdio(() => serverOf(sdk, session), {
-    transport,
-    onerror: (error) => onError(errorMessageOf(error)),
-  });
-  const closed = new Promise<void>((resolve) => {
-    const { onclose } = transport;
-    transport.onclose = () => {
-      onclose?.();
-      resolve();
-    };
-  });
-  return { closed, close: () => served.close() };
-}
-
-/** Answers one request over HTTP. A client cancels it by closing the connection. */
-export async function answerStateless(
-  sdk: StatelessSdk,
-  session: McpSession,
-  request: IncomingMessage,
-  response: ServerResponse,
-): Promise<void> {
-  const { method = "POST" } = request;
-  const body = method === "POST" ? new Uint8Array(await consoleBody(request)) : null;
-  const headers = Object.entries(request.headers).map(([name, value]): [string, string] => [
-    name,
-    String(value),
-  ]);
-  const options = { legacy: "reject", maxRequestBodySize: MAX_BODY_BYTES } as const;
-  const handler = sdk.createMcpHandler(() => serverOf(sdk, session), options);
-  const gone = new AbortController();
-  response.once("close", () => gone.abort());
-  try {
-    const init = { method, headers, body, signal: gone.signal };
-    const answer = await handler.fetch(new Request("http://localhost/mcp", init));
-    response.writeHead(answer.status, Object.fromEntries(answer.headers));
-    // Ignore failures: the client has disconnected.
-    await pipeline(answer.body === null ? [] : Readable.fromWeb(answer.body), response).catch(
-      () => {},
-    );
-  } finally {
-    await handler.close();
-  }
-}
-
-function serverOf(sdk: StatelessSdk, session: McpSession): Server {
-  const server = new sdk.Server(...serverOptions());
-  addTools(sdk, server, session);
+/** A server for one client. It is not connected yet. */
+export function serverOf(sdk: McpSdk, session: McpSession, era: ProtocolEra): Server {
+  const server = new sdk.Server(
+    { name: "mesh-30k", version: packageVersion() },
+    { capabilities: { tools: {}, resources: {}, completions: {} }, instructions: INSTRUCTIONS },
+  );
+  addTools(sdk, server, session, era);
   server.setRequestHandler("resources/list", ({ params }) =>
     orProtocolError(sdk, async () => listResources(session.line.size, params?.cursor)),
   );
@@ -126,16 +63,22 @@ function serverOf(sdk: StatelessSdk, session: McpSession): Server {
   return server;
 }
 
-function addTools(sdk: StatelessSdk, server: Server, session: McpSession): void {
+function addTools(sdk: McpSdk, server: Server, session: McpSession, era: ProtocolEra): void {
+  const canAsk = (context: ServerContext): boolean =>
+    showsForms(era === "legacy" ? server.getClientCapabilities() : capabilitiesIn(sdk, context));
   server.setRequestHandler("tools/list", (_request, context) => ({
-    tools: toolsOf(session.commands, canAsk(sdk, context)) as Tool[],
+    tools: toolsOf(session.commands, canAsk(context)) as Tool[],
   }));
   server.setRequestHandler("tools/call", async ({ params }, context) => {
     const { name, arguments: given = {} } = params;
     const why = session.whyNoTool(name);
     if (why !== undefined) throw new sdk.ProtocolError(sdk.ProtocolErrorCode.InvalidParams, why);
     const caller = callerOf(context);
-    if (!canAsk(sdk, context)) return toolResult(await session.call(name, given, caller));
+    if (!canAsk(context)) return toolResult(await session.call(name, given, caller));
+    if (era === "legacy") {
+      const ask = (question: string): Promise<boolean> => askUser(server, question, context);
+      return toolResult(await session.call(name, given, { ...caller, ask }));
+    }
     // If the user can be asked, a token among the arguments must not replace their confirmation.
     const { [CONFIRM]: _ignored, ...args } = given;
     const token = context.mcpReq.requestState<string>();
@@ -161,12 +104,27 @@ function toolResult({ text, data, isError }: McpResult) {
   return { content: [{ type: "text" as const, text }], structuredContent: data, isError };
 }
 
-/** Whether the client supports form elicitation, which is also what an empty capability means. */
-function canAsk(sdk: StatelessSdk, { mcpReq }: ServerContext): boolean {
+function capabilitiesIn(sdk: McpSdk, { mcpReq }: ServerContext): unknown {
   const envelope: Readonly<Record<string, unknown>> = mcpReq.envelope ?? {};
-  const capabilities = envelope[sdk.CLIENT_CAPABILITIES_META_KEY];
+  return envelope[sdk.CLIENT_CAPABILITIES_META_KEY];
+}
+
+/** Whether the client supports form elicitation, which is also what an empty capability means. */
+function showsForms(capabilities: unknown): boolean {
   const modes = isRecord(capabilities) ? capabilities.elicitation : undefined;
   return isRecord(modes) && (modes.form !== undefined || modes.url === undefined);
+}
+
+async function askUser(
+  server: Server,
+  message: string,
+  { mcpReq }: ServerContext,
+): Promise<boolean> {
+  const { action, content } = await server.elicitInput(
+    { message, requestedSchema: ANSWER_SCHEMA },
+    { signal: mcpReq.signal, timeout: CONFIRM_WITHIN_MS, relatedRequestId: mcpReq.id },
+  );
+  return action === "accept" && content?.yes === true;
 }
 
 function callerOf({ mcpReq }: ServerContext): McpCaller {
@@ -182,16 +140,28 @@ function callerOf({ mcpReq }: ServerContext): McpCaller {
   return { signal, onProgress };
 }
 
-/** Converts errors to protocol errors. In these revisions, an unknown resource is an invalid parameter. */
-async function orProtocolError<T>(sdk: StatelessSdk, task: () => Promise<T>): Promise<T> {
+/** Completes the address in a resource's URI. */
+function completionOf(
+  session: McpSession,
+  { ref, argument }: Pick<CompleteRequest["params"], "ref" | "argument">,
+): { completion: { values: string[]; total: number; hasMore: boolean } } {
+  const all =
+    ref.type === "ref/resource" && argument.name === "address"
+      ? completions(ref.uri, argument.value, session.line.size)
+      : [];
+  const values = all.slice(0, PAGE);
+  return { completion: { values, total: all.length, hasMore: values.length < all.length } };
+}
+
+/** Converts errors to protocol errors, because only tool results can carry an error. */
+async function orProtocolError<T>(sdk: McpSdk, task: () => Promise<T>): Promise<T> {
   const { InvalidParams, InternalError } = sdk.ProtocolErrorCode;
   try {
     return await task();
   } catch (error) {
     const code = codeOf(error);
     const isInvalid = code === "CONSOLE_CURSOR" || code === "CONSOLE_NO_RESOURCE";
-    throw new sdk.ProtocolError(isInvalid ? InvalidParams : InternalError, errorMessageOf(error), {
-      code,
-    });
+    const number = isInvalid ? InvalidParams : InternalError;
+    throw new sdk.ProtocolError(number, errorMessageOf(error), { code });
   }
 }

@@ -1,6 +1,6 @@
 /**
  * One MCP client's session: runs its tool calls as mesh commands over any mesh connection. It does not depend on the
- * optional SDK, which mcp-sdk.ts wraps.
+ * optional SDK, which mcp-server.ts uses.
  *
  *   read-only call                     ──▶ command ──▶ text and data
  *   change, client can ask the user    ──▶ dry run ──▶ question ──yes──▶ command

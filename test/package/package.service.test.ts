@@ -232,7 +232,7 @@ describe("the package, installed in an empty project", () => {
       cwd: project,
       encoding: "utf8",
     });
-    assert.match(mcp.stderr, /not installed: npm install @modelcontextprotocol\/sdk@/);
+    assert.match(mcp.stderr, /not installed: npm install @modelcontextprotocol\/server@/);
   });
 
   test("`init` writes a project whose tests pass", () => {

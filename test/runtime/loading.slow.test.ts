@@ -108,7 +108,7 @@ test("a mesh of named agents loads no model, devices, PostgreSQL, keys or confli
   expect(classesIn(everywhere).filter((name) => unused.includes(name))).toEqual([]);
   expect(classesIn(threads.worker)).toContain("NamedHost");
   expect(classesIn(threads.main)).not.toContain("NamedHost");
-  const large = ["openai", "undici", "pg", "ws", "zod", "pino", "yaml", "croner"];
+  const large = ["undici", "pg", "ws", "zod", "pino", "yaml", "croner"];
   expect(packagesIn(everywhere).filter((name) => large.includes(name))).toEqual([]);
 });
 
