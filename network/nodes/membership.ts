@@ -1,11 +1,10 @@
 /**
- * Membership of one node: holds sector leases, runs the sectors it holds, keeps a link to every other node and
- * publishes status. `sector-leases.ts` and `node-link.ts` make the decisions; this file carries them out.
+ * Membership of one node: joins the mesh, feeds the shared records to the parts that act on them, and polls those parts.
+ * `sector-leases.ts` decides who holds a sector, `sector-moves.ts` carries that out, and `node-departure.ts` stops the node.
  */
 
 import type {
   JoinedNode,
-  LostNode,
   NodeCode,
   NodeOptions,
   NodeOutage,
@@ -16,32 +15,29 @@ import type {
 import { addressOf } from "../../coordination/topology/address.ts";
 import { isSameSize } from "../../coordination/topology/spawn-capacity.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
-import { NEWER_RUNTIME } from "../../named/calls/code-features.ts";
 import { pauseOn } from "../../platform/promises.ts";
 import type { JournalTail } from "../../storage/journal/journal-tail.ts";
 import { ArrivingStates } from "./arriving-states.ts";
 import { Availability } from "./availability.ts";
 import { EndedAgents } from "./ended-agents.ts";
-import type { ArrivalBarrier } from "./gateway/arrival-barrier.ts";
-import type { PeerState } from "./gateway/part-faults.ts";
-import type { HandoverPhase } from "./gateway/sector-migration.ts";
 import { discoverNodes, refuseIncompatible, refuseUntrusted } from "./leases/join-checks.ts";
 import type { LeaseChange } from "./leases/lease-change.ts";
 import type { AgendaSlot, LeaseRecord, LeaseWrite, NodeRecord } from "./leases/lease-records.ts";
-import { agendaIndexOf, CONFIG_KEY, keyOf, nodeKey, ORCHESTRATOR } from "./leases/lease-records.ts";
+import { agendaIndexOf, CONFIG_KEY, keyOf, ORCHESTRATOR } from "./leases/lease-records.ts";
 import { SectorLeases } from "./leases/sector-leases.ts";
 import { SharedAgenda } from "./leases/shared-agenda.ts";
+import { LiveNodes } from "./live-nodes.ts";
 import { beginMesh, type MeshStartPorts, shapeOf } from "./mesh-start.ts";
+import { NodeDeparture } from "./node-departure.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { NodePeers, type Peer } from "./node-peers.ts";
 import { nodesStatus } from "./nodes-status.ts";
 import { RegistryGossip } from "./registry-gossip.ts";
 import { SectorStates } from "./replication/sector-states.ts";
 import { SharedConfigStore } from "./replication/shared-config-store.ts";
-import { acquireSector } from "./replication/store-fences.ts";
-import { codeView, hasNewerRecords } from "./rolling-upgrade.ts";
+import { codeView } from "./rolling-upgrade.ts";
 import { SectorHandovers } from "./sector-handovers.ts";
-import { stopFailure } from "./stop-failure.ts";
+import { SectorMoves } from "./sector-moves.ts";
 
 /** Checks of leases and links per lease period. */
 const CHECKS_PER_LEASE = 16;
@@ -58,10 +54,6 @@ const GOSSIP_MS = 1_000;
 const FIRST_ROWS_MS = 100;
 /** How long a joining node waits for all sectors to run, here or elsewhere, ms. */
 const JOIN_MS = 60_000;
-/** A node that answers no ping for this long is not receiving this node's messages, ms. */
-const SILENT_MS = 2_500;
-/** How often a node with a sector to move checks whether the mesh has thawed, ms. */
-const FROZEN_MS = 50;
 
 /** Dependencies of {@link membership}. */
 export interface MembershipPorts
@@ -91,17 +83,6 @@ export interface MembershipPorts
 
 /** This process's membership in a multi-node mesh. */
 export function membership(ports: MembershipPorts): JoinedNode {
-  /** By sector: the tail of its queue of moves, which run one at a time. */
-  const moves = new Map<number, Promise<void>>();
-  /** Sectors with a move that has begun. */
-  const moving = new Set<number>();
-  /** By sector: how many times this node has lost the sector's lease. */
-  const leaseLossCounts = new Map<number, number>();
-  /** Keys of nodes that are leaving gracefully. */
-  const leaving = new Set<string>();
-  /** The lost nodes, by name. */
-  const lost = new Map<string, LostNode>();
-  let onDeclaredDead = Promise.resolve();
   /** Number of buckets of lease records seen so far. It grows when the server loses its data. */
   let buckets = 0;
   /** This node's key (name and incarnation) at the last poll. */
@@ -111,16 +92,6 @@ export function membership(ports: MembershipPorts): JoinedNode {
   let hasBegun = false;
   let wasObsolete = false;
   let stopped = false;
-  /** The workers are stopping, so no sector can arrive or leave any more. */
-  let areMovesAbandoned = false;
-  /**
-   * Whether the current stop is expected to hand the sectors over. It is not if it has no time to drain, or if the mesh
-   * is frozen and the states stay in this node's journal.
-   */
-  let expectsHandover = false;
-  /** The handovers that the stop should have finished, and did not. */
-  let abandoned: readonly HandoverPhase[] = [];
-  let hasUndelivered = false;
   let cancel = (): void => {};
   const { name, bus, endpoint, clock, later, log, options, tail, onLoss } = ports;
   const { sectors } = endpoint.topology;
@@ -159,6 +130,8 @@ export function membership(ports: MembershipPorts): JoinedNode {
     incarnation: () => leases.incarnation,
     onLinked,
   });
+  const liveNodes = new LiveNodes({ ...parts, peers });
+  const peerKeys = (): string[] => liveNodes.keys;
   const rows = new RegistryGossip({
     ...parts,
     latencyTo: (host) => peers.get(keyOf(host))?.link.clock?.boundMs ?? 0,
@@ -168,36 +141,32 @@ export function membership(ports: MembershipPorts): JoinedNode {
     nodes: peerKeys,
     canRestore: () => arrivingStates.hasPassed,
   });
+  const movers = { ...parts, sectorStates, handovers, liveNodes };
+  const moves = new SectorMoves({
+    ...movers,
+    endedAgents,
+    arrivingStates,
+    rows,
+    publishRowsSoon,
+    report,
+    isClosed: () => stopped,
+  });
+  const departure = new NodeDeparture({ ...movers, moves, peers, poll, ownKey });
   endpoint.rpc.linkBytes = () => bus.maxBytes;
   endpoint.watches.nodes = peerKeys;
-  endpoint.operations.peers = peerStates;
-
-  function peerStates(): Map<string, PeerState> {
-    const seen = new Map(leases.nodes.map((node) => [node.name, node]));
-    return new Map(
-      peers.all.map(({ key, name: other, heardMs, link }) => {
-        const { changedMs = 0, leaseMs = 0 } = seen.get(other) ?? {};
-        const roundTripMs = 2 * (link.clock?.boundMs ?? 0);
-        return [key, { heardMs, leaseEndMs: changedMs + leaseMs, roundTripMs }];
-      }),
-    );
-  }
+  endpoint.operations.peers = () => liveNodes.states();
 
   /** Tells the workers until when they may begin acts. */
   function publishLease(): void {
     // A node that is expected or was lost may have started unseen, and have taken over.
     const isAlone =
       options.expected <= 1 &&
-      lost.size + peers.all.length + leases.incompatible.length === 0 &&
+      liveNodes.lost.size + peers.all.length + leases.incompatible.length === 0 &&
       leases.held === sectors &&
       leases.nodes.every((node) => node.name === name);
     const untilMs = isAlone ? Number.POSITIVE_INFINITY : leases.validUntilMs;
     // The lease of a new incarnation does not cover the lost sectors that still run here.
     endpoint.operations.lease.set(endpoint.losing > 0 ? Number.NEGATIVE_INFINITY : untilMs);
-  }
-
-  function peerKeys(): string[] {
-    return peers.all.map(({ key }) => key);
   }
 
   function onForeign(key: string, revision: number): void {
@@ -210,7 +179,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
   function isSettled(): boolean {
     if (config.current.frozen !== null) return true;
     // Wait for replication, so that other nodes can recover everything this node acknowledges.
-    if (moves.size > 0 || sectorStates.journal?.copy.isCaughtUp === false) return false;
+    if (!moves.isIdle || sectorStates.journal?.copy.isCaughtUp === false) return false;
     // After a full stop, the earlier nodes' waiting calls and dead letters come before this node's first call.
     if (tail !== undefined && leases.held === sectors && orphanedJournals().length > 0)
       return false;
@@ -226,12 +195,9 @@ export function membership(ports: MembershipPorts): JoinedNode {
     return true;
   }
 
-  /** Marks the lost nodes as taken over, once nothing of theirs is left without a node. */
-  function noteTakeovers(): void {
-    const open = [...lost.values()].filter(({ isTakenOver }) => !isTakenOver);
-    if (open.length === 0 || moves.size > 0) return;
-    if (orphanedJournals().length > 0 || !areOtherSectorsRunning()) return;
-    for (const node of open) lost.set(node.name, { ...node, isTakenOver: true });
+  /** Whether nothing of the lost nodes is left without a node. */
+  function isAllTakenOver(): boolean {
+    return moves.isIdle && orphanedJournals().length === 0 && areOtherSectorsRunning();
   }
 
   function orphanedJournals(): string[] {
@@ -266,8 +232,8 @@ export function membership(ports: MembershipPorts): JoinedNode {
     handovers.writeReleases();
     changed();
     sectorStates.poll();
-    openLink();
-    noteTakeovers();
+    liveNodes.updateLinks();
+    liveNodes.noteTakeovers(isAllTakenOver);
     arrivingStates.poll();
     reportEndedAgents();
     peers.tick(nowMs);
@@ -278,7 +244,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
       rowsAtMs = nowMs + ROWS_MS;
       endpoint.sweep();
       // A new peer gets all rows anyway. At this node's shutdown they show agents as stopped that continue elsewhere.
-      if (peers.all.length > 0 && !areMovesAbandoned) rows.broadcast(nowMs);
+      if (peers.all.length > 0 && !moves.isAbandoned) rows.broadcast(nowMs);
     }
     if (nowMs < gossipAtMs) return;
     gossipAtMs = nowMs + GOSSIP_MS;
@@ -288,7 +254,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
 
   function reportEndedAgents(): void {
     // The agents that this node stops at its shutdown continue on other nodes.
-    if (areMovesAbandoned) return;
+    if (moves.isAbandoned) return;
     for (let sector = 0; sector < sectors; sector++)
       if (leases.holds(sector) && endpoint.isHere(sector) && !sectorStates.outdated.has(sector))
         endedAgents.report(sector);
@@ -318,196 +284,25 @@ export function membership(ports: MembershipPorts): JoinedNode {
         "the other nodes declared this node dead; it rejoins under a new incarnation",
       );
       endpoint.operations.onDeclaredDead();
-      // Close this node's journal copy to new entries first, because dropping a peer reroutes the messages in flight to
-      // it.
-      onDeclaredDead = sectorStates.onDeclaredDead();
+      moves.onDeclaredDead();
       peers.dropAll();
       return;
     }
-    const { leaseId } = change;
-    if (leaseId === sectors) {
-      if (change.kind === "to-give-up") handovers.releaseRole(leaseId);
-      return;
-    }
-    if (change.kind === "lost")
-      leaseLossCounts.set(leaseId, (leaseLossCounts.get(leaseId) ?? 0) + 1);
-    const holds = ownershipCheckOf(leaseId);
-    switch (change.kind) {
-      case "gained":
-        enqueueMove(leaseId, () => takeOver(leaseId, change.epoch, holds));
-        // Publish the state of its agents soon.
-        rows.repeat(leaseId);
-        rowsAtMs = Math.min(rowsAtMs, clock.nowMs() + FIRST_ROWS_MS);
-        break;
-      case "renumbered":
-        rows.repeat(leaseId);
-        enqueueMove(leaseId, async () => {
-          if (endpoint.isHere(leaseId))
-            endpoint.moved(leaseId, { node: undefined, epoch: change.epoch });
-        });
-        break;
-      case "to-give-up":
-        enqueueMove(leaseId, () => handovers.handOver(leaseId, holds));
-        break;
-      case "lost": {
-        report(
-          leaseId,
-          "another node has taken over this sector's lease: what this node has done in the sector since then is discarded",
-        );
-        handovers.onLost(leaseId);
-        sectorStates.outdated.add(leaseId);
-        sectorStates.journal?.onLeaseLost();
-        endpoint.losses++;
-        endpoint.losing++;
-        endpoint.gateway.onSectorLost(leaseId);
-        endpoint.operations.taken.onSectorLost(leaseId);
-        endpoint.store?.release(leaseId);
-        enqueueMove(leaseId, async () => {
-          try {
-            // Wait until this node's journal copy is closed, so that the next holder does not find these agents stopped
-            // in it.
-            await onDeclaredDead;
-            sectorStates.reconcile(leaseId, await endpoint.migration.evict(leaseId));
-          } finally {
-            // Count the loss a second time, to invalidate the calls that began while the sector's agents still ran
-            // here.
-            endpoint.losses++;
-            endpoint.lostMs = clock.nowMs();
-            endpoint.losing--;
-          }
-        });
-        break;
-      }
-      case "elsewhere":
-        sectorStates.onRemote(leaseId);
-        enqueueMove(leaseId, async () => moved(leaseId));
-        break;
-      default:
-        change satisfies never;
-    }
-  }
-
-  /** Returns a function that tells whether this node has held the sector without interruption since this call. */
-  function ownershipCheckOf(leaseId: number): () => boolean {
-    const losses = leaseLossCounts.get(leaseId);
-    return () =>
-      !areMovesAbandoned && leases.holds(leaseId) && leaseLossCounts.get(leaseId) === losses;
+    moves.onChange(change);
   }
 
   function report(sector: number, text: string): void {
     onLoss(addressOf(endpoint.topology, coordinatorOf(endpoint.topology, sector)), text);
   }
 
-  async function takeOver(leaseId: number, epoch: number, holds: () => boolean): Promise<void> {
-    const barrier = endpoint.barriers.beforeArrival(leaseId, epoch, {
-      nodes: peerKeys,
-      lostJournals: sectorStates.lostMessagesOf(leaseId),
-      // The other nodes do not act on a move while the mesh is frozen.
-      isWanted: () => holds() && config.current.frozen === null,
-    });
-    await startSector(leaseId, epoch, holds, barrier).finally(() => barrier.close());
-  }
-
-  async function startSector(
-    leaseId: number,
-    epoch: number,
-    holds: () => boolean,
-    barrier: ArrivalBarrier,
-  ): Promise<void> {
-    const location = leases.statesOf(leaseId);
-    // A lost node's sector points at its journal, and a handover without states at nothing.
-    const isHandover = typeof location === "number" || (location === undefined && !!tail);
-    const [{ states, past }, ended] = await Promise.all([
-      sectorStates.fetch(leaseId, holds),
-      endedAgents.fetch(leaseId, isHandover),
-    ]);
-    if (holds() && hasNewerRecords(endpoint.topology, states)) {
-      report(
-        leaseId,
-        "this sector cannot start on this node, because a later release wrote its states; start a node of that release",
-      );
-      leases.require(leaseId, NEWER_RUNTIME);
-      return;
-    }
-    await acquireSector(parts, leaseId, holds);
-    if (!holds()) return;
-    const settle = async (): Promise<boolean> => {
-      await barrier.collect();
-      if (!(await sectorStates.settle(leaseId, holds))) return false;
-      // A node may have been lost meanwhile, and its early messages dropped.
-      await barrier.collect();
-      return holds();
-    };
-    const onPlaced = (): void => {
-      endpoint.gateway.onSectorBack(leaseId);
-      endpoint.watches.onArrival(leaseId);
-    };
-    const tenure = { holds, settle, barrier, ended, onPlaced };
-    await endpoint.takeOver(leaseId, epoch, states, tenure, past);
-    arrivingStates.onArrival(leaseId, states, ended.unrestored);
-  }
-
-  /**
-   * Tells the endpoint where a sector is. Reads the current leases, which may have changed since the move was queued.
-   */
-  function moved(leaseId: number): void {
-    if (leases.holds(leaseId)) return;
-    const host = leases.hostOf(leaseId);
-    // Make the host a peer first. Messages queued for a node are rerouted only when it is dropped as a peer.
-    if (host !== undefined && peers.get(keyOf(host)) === undefined) openLink();
-    const epoch = leases.epochOf(leaseId);
-    endpoint.moved(leaseId, { node: host && keyOf(host), epoch });
-  }
-
-  function enqueueMove(sector: number, act: () => Promise<void>): void {
-    const before = moves.get(sector) ?? Promise.resolve();
-    const after = before
-      .then(() => untilThawed())
-      .then(() => {
-        moving.add(sector);
-        return act().finally(() => moving.delete(sector));
-      })
-      .catch((error) => {
-        if (areMovesAbandoned) return;
-        log.error({ sector: sector + 1, error: String(error) }, "sector migration failed");
-      });
-    moves.set(sector, after);
-    after.then(() => {
-      if (moves.get(sector) === after) moves.delete(sector);
-    });
-  }
-
-  /** No sector moves while the mesh is frozen, because its agents could neither drain nor start. */
-  async function untilThawed(): Promise<void> {
-    while (config.current.frozen !== null && !stopped) await wait(FROZEN_MS);
-  }
-
-  /** Keeps a link to each live node. */
-  function openLink(): void {
-    const alive = new Set<string>();
-    const { nodes } = leases;
-    for (const node of nodes) {
-      if (node.name === name) continue;
-      const key = keyOf({ node: node.name, incarnation: node.incarnation });
-      alive.add(key);
-      lost.delete(node.name);
-      peers.openLink(key, node);
-    }
-    for (const peer of peers.all) {
-      if (alive.has(peer.key)) continue;
-      // A node that left gracefully is not reported as lost.
-      if (!leaving.delete(nodeKey(peer.name)))
-        lost.set(peer.name, { name: peer.name, sinceMs: clock.nowMs(), isTakenOver: false });
-      peers.dropPeer(peer.key);
-    }
-  }
-
-  function onLinked({ key, incarnation }: Peer): void {
-    endedAgents.onLinked(key);
-    for (let leaseId = 0; leaseId < sectors; leaseId++)
-      if (leases.hostOf(leaseId)?.incarnation === incarnation)
-        enqueueMove(leaseId, async () => moved(leaseId));
+  function onLinked(peer: Peer): void {
+    endedAgents.onLinked(peer.key);
+    moves.onLinked(peer);
     rows.repeatAll();
+    publishRowsSoon();
+  }
+
+  function publishRowsSoon(): void {
     rowsAtMs = Math.min(rowsAtMs, clock.nowMs() + FIRST_ROWS_MS);
   }
 
@@ -527,8 +322,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
           const slot = agendaIndexOf(key);
           if (slot !== undefined) return agenda.onEntry(slot, value as AgendaSlot, revision);
           const record = value as NodeRecord | LeaseRecord;
-          if ("state" in record && record.state === "draining") leaving.add(key);
-          if ("state" in record && record.state === "alive") leaving.delete(key);
+          if ("state" in record) liveNodes.onRecord(key, record);
           if (!hasBegun && "epoch" in record) storedStates.set(key, record.states);
           leases.onEntry(key, record, revision, clock.nowMs());
           changed();
@@ -579,64 +373,12 @@ export function membership(ports: MembershipPorts): JoinedNode {
       endedAgents.hasStarted = true;
     },
 
-    async leave(drainMs: number): Promise<void> {
-      const endMs = clock.nowMs() + drainMs;
-      const isAlone = leases.nodes.every((node) => node.name === name);
-      if (isAlone || endpoint.storeFailure() !== undefined) return;
-      const isFrozen = config.current.frozen !== null;
-      // A frozen mesh cannot drain. Other nodes get the states from this node's journal, if it has one.
-      if (isFrozen && tail !== undefined) return;
-      expectsHandover = drainMs > 0 || isFrozen;
-      if (!bus.connected) return;
-      if (isFrozen) return handovers.handOverFrozen(endMs);
-      handovers.deadlineMs = endMs;
-      leases.drain();
-      poll();
-      while (clock.nowMs() < endMs) {
-        // Also wait for unacknowledged messages in both directions, while this node can still handle them.
-        const isFree = leases.held === 0 && moves.size === 0;
-        if (
-          isFree &&
-          endpoint.gateway.held === 0 &&
-          endpoint.gateway.unfinishedInbound === 0 &&
-          !peers.isSending
-        ) {
-          await endpoint.barriers.beforeLeaving(
-            ownKey(),
-            peerKeys(),
-            Math.max(0, endMs - clock.nowMs()),
-          );
-          return;
-        }
-        // All nodes are stopping, so none can take the sectors. What is unfinished stays in each node's journal.
-        if (moves.size === 0 && !leases.hasSuccessor) {
-          expectsHandover = false;
-          return;
-        }
-        await wait(10);
-      }
-      const { held: outbound, unfinishedInbound: inbound } = endpoint.gateway;
-      if (expectsHandover)
-        log.warn(
-          { sectors: leases.held, outbound, inbound },
-          "the stop has reached its deadline before all sectors and messages were handed over",
-        );
-      // Sectors move through the shared store, so they may all have left although NATS carries nothing.
-      const isSilent = ({ heardMs }: Peer): boolean => clock.nowMs() - heardMs > SILENT_MS;
-      const isOwing = inbound > 0 && leases.held === 0;
-      hasUndelivered =
-        expectsHandover && leases.hasSuccessor && (isOwing || peers.all.some(isSilent));
+    leave(drainMs: number): Promise<void> {
+      return departure.leave(drainMs);
     },
 
     abandonMoves(): void {
-      areMovesAbandoned = true;
-      endpoint.migration.abandon();
-      const unfinished = handovers.unfinished();
-      if (unfinished.length === 0 || !leases.hasSuccessor) return;
-      if (expectsHandover) abandoned = unfinished;
-      // Stopping workers refuse their waiting calls. Do not send those refusals, so that the callers' nodes retry the
-      // calls as they would after a crash.
-      if (tail !== undefined) peers.mute();
+      departure.abandonMoves();
     },
 
     get isSending(): boolean {
@@ -654,25 +396,13 @@ export function membership(ports: MembershipPorts): JoinedNode {
 
     async close(): Promise<void> {
       stopped = true;
-      areMovesAbandoned = true;
+      moves.abandon();
       cancel();
-      // A node that was refused at join must not mark itself dead: the record under its name belongs to another node.
-      const hasJoined = Number.isFinite(leases.validUntilMs);
-      const isCopied = await sectorStates.close(hasBegun);
-      if (bus.isStoreUp && hasJoined) await bus.write(leases.leaveWrite());
-      await bus.close();
-      // Nothing was left to hand over, because the next start discards this node's journal.
-      if (endpoint.storeFailure() !== undefined) return;
-      const hasJournal = tail !== undefined;
-      const failure =
-        hasJoined && stopFailure({ name, abandoned, hasUndelivered, hasJournal, isCopied });
-      if (!failure) return;
-      log.error({ error: failure.message }, "this node did not stop gracefully");
-      throw failure;
+      await departure.close(hasBegun);
     },
 
     runs(sector: number): boolean {
-      const isStable = !moving.has(sector) && !sectorStates.outdated.has(sector);
+      const isStable = !moves.isMoving(sector) && !sectorStates.outdated.has(sector);
       return isStable && leases.holds(sector) && endpoint.isHere(sector);
     },
 
@@ -710,7 +440,13 @@ export function membership(ports: MembershipPorts): JoinedNode {
 
     status(): NodesStatus {
       const { outage } = availability;
-      return nodesStatus({ ...parts, peers, lost, outage, copied: sectorStates.journal?.isCopied });
+      return nodesStatus({
+        ...parts,
+        peers,
+        lost: liveNodes.lost,
+        outage,
+        copied: sectorStates.journal?.isCopied,
+      });
     },
   };
 }

@@ -3,7 +3,7 @@ import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { SectorShare } from "../../../operations/orchestrator/gather.ts";
 import { logFailure } from "../../../platform/log-failure.ts";
 import { type KnownOperation, type OperationEnd, wordsOf } from "../gateway/operation-records.ts";
-import { HERE } from "../gateway/relayed-operations.ts";
+import { HERE } from "../gateway/sent-operation.ts";
 import type { NodeParts } from "../node-parts.ts";
 import { NodeKind } from "../transport/node-message.ts";
 import type { Args, Call, Result } from "./calls.ts";
