@@ -26,7 +26,10 @@ interface Upgrade {
   readonly fault: string;
   readonly stop: (nodes) => Promise<unknown>;
   readonly sharedStore?: "jetstream";
-  /** As on a hosting platform: no NATS, and each start has a new name and an empty disk. */
+  /**
+   * As on a hosting platform: no NATS, and each start has a new name and an empty disk. The release keeps its waiting
+   * operations on the disks, so they are issued again, as the upgrade notes say.
+   */
   readonly isHosted?: true;
 }
 
@@ -47,7 +50,7 @@ const UPGRADES: readonly Upgrade[] = [
   { fault: "stopped in turn", stop: stopInTurn },
   { fault: "killed", stop: (nodes) => Promise.all(nodes.map((node) => node.kill())) },
   { fault: "stopped together, with JetStream", stop: stopTogether, sharedStore: "jetstream" },
-  { fault: "stopped in turn, and replaced without disks", stop: stopInTurn, isHosted: true },
+  { fault: "stopped in turn, replaced without disks, and their operations issued again", stop: stopInTurn, isHosted: true },
 ];
 
 /** Builds the release in `directory`, with this commit's test program. */
@@ -97,8 +100,11 @@ async function upgrade({ stop, sharedStore, isHosted }: Upgrade, release, root, 
   const doses = async (node) => new Set(await node.ask("doses", PUMPS));
   await until("the first dose", async () => !(await doses(old[0])).has(0), PATIENCE_MS);
   const atMs = Date.now() + WAIT_MS;
-  for (const [i, node] of old.entries()) await node.ask("planDose", `dose-${i}`, atMs);
-  await old[0].ask("planCount", atMs);
+  const plan = async (nodes): Promise<void> => {
+    for (const [i, node] of nodes.entries()) await node.ask("planDose", `dose-${i}`, atMs);
+    await nodes[0].ask("planCount", atMs);
+  };
+  await plan(old);
   // A waiting operation confirms nothing to its caller, so the kill needs time for it to be stored.
   await bank.progress(300);
   await stop(old);
@@ -106,6 +112,7 @@ async function upgrade({ stop, sharedStore, isHosted }: Upgrade, release, root, 
 
   const names = isHosted ? ["c", "d"] : ["a", "b"];
   const nodes = await Promise.all(names.map((name) => start(name, PROJECT)));
+  if (isHosted) await plan(nodes);
   for (const node of nodes) await node.transfer();
   await bank.progress(300);
   for (const node of nodes) await node.ask("rest");
