@@ -9,6 +9,7 @@ import { randomUUID } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { AvoidedRoute } from "../api/mesh/operation-api.ts";
 import { isRecord } from "../coordination/primitives/values.ts";
+import type { TreeNames } from "../coordination/topology/tree.ts";
 import { type IncidentReport, isIncidentReport } from "./catalog/observe/incident-command.ts";
 import type { WhyReport } from "./catalog/observe/why-command.ts";
 import { notUnderstood } from "./catalog/say-command.ts";
@@ -43,8 +44,8 @@ export interface DialoguePorts {
   readonly kinds?: readonly string[];
   /** The names of its services, which a sentence may mention by their keys alone. */
   readonly services?: readonly string[];
-  /** The groups and roles of the mesh's tree. */
-  readonly treeParts?: readonly string[];
+  /** The names in the mesh's tree. */
+  readonly tree?: TreeNames | undefined;
   readonly style: Style;
   readonly print: (text: string) => void;
   /**
@@ -90,7 +91,7 @@ export class Dialogue {
     // Leave out commands that are not available in a REPL, such as `start`.
     const commands = ports.commands.filter(isForRepl);
     this.#ports = { ...ports, commands };
-    this.#standIns = new StandIns(ports.kinds ?? [], ports.services, ports.treeParts);
+    this.#standIns = new StandIns(ports.kinds ?? [], ports.services, ports.tree);
   }
 
   /** True while an offer awaits confirmation. */
@@ -127,7 +128,7 @@ export class Dialogue {
   saysElse(line: string): boolean {
     if (/^find\s.*[<=>]/.test(line)) return false;
     // As a sentence, `restart pump` would lose its only argument.
-    if (this.#ports.treeParts?.includes(line.split(/\s+/)[1]) === true) return false;
+    if (this.#ports.tree?.parts.includes(line.split(/\s+/)[1]) === true) return false;
     return (
       !this.#isAsTyped(line) && !NAMED_ARGUMENT.test(line) && this.#interpretations(line).length > 0
     );
@@ -386,7 +387,7 @@ export class Dialogue {
     if (isAgents) this.#agents = affected;
     if (isAgents && affected.length === 1) this.#place = undefined;
     const [first = ""] = affected;
-    const isPlace = /^sector-|:\*$/.test(first) || this.#standIns.hasTreeName(first);
+    const isPlace = /^sector-|:\*$/.test(first) || this.#standIns.isTreeName(first);
     if (isAgents || !isPlace || first === this.#place) return;
     [this.#place] = affected;
     this.#agents = [];
@@ -411,7 +412,7 @@ export class Dialogue {
     if (isOpen && there !== undefined && there.command === together?.command) return [there];
     const meaning = together ?? there;
     if (meaning !== undefined) return [meaning];
-    const each = understandEach(this.#standIns.hide(sentence), this.#ports.commands);
+    const each = understandEach(this.#standIns.hideAll(sentence), this.#ports.commands);
     if (each.length > 0) return each.map((one) => this.#standIns.reveal(one));
     const apart = this.#interpretPerAgent(sentence);
     if (apart.length > 1) return apart;

@@ -84,7 +84,7 @@ export class Repl {
       commands: frontEnd.commands,
       kinds: line.size.kinds ?? [],
       services: line.size.services ?? [],
-      treeParts: line.size.tree?.parts ?? [],
+      tree: line.size.tree,
       style: styleOf(frontEnd),
       print: (text) => print(frontEnd, text),
       perform: (call, order) => this.#performCall(call, order),

@@ -3,7 +3,7 @@ import type { DeadLetter, DeadLetterReason, DeadLetters } from "../../api/mesh/d
 import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { refWithTag } from "../../coordination/registry/child-ref.ts";
-import { withTreeName } from "../../coordination/topology/address.ts";
+import { isInTreePart, withTreeName } from "../../coordination/topology/address.ts";
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
@@ -242,11 +242,17 @@ export class DeadLetterStore implements DeadLetters {
       .filter(
         (letter) =>
           (reason === undefined || letter.reason === reason) &&
-          (target === undefined ||
-            isSelected(letter.target, withTreeName(this.#host.topology, target))),
+          (target === undefined || this.isFor(letter, target)),
       )
       .slice(-limit)
       .reverse();
+  }
+
+  /** Whether a letter was for an address, a kind (`lamp:*`), or an agent of a cluster, group or role of the tree. */
+  isFor({ target }: DeadLetter, wanted: string): boolean {
+    const { topology } = this.#host;
+    const name = withTreeName(topology, wanted);
+    return isSelected(target, name) || isInTreePart(topology, target, name);
   }
 
   get lastId(): number {

@@ -78,7 +78,7 @@ export interface DeadLetters {
    */
   replayAll(filter?: {
     readonly reason?: DeadLetterReason;
-    /** An address, or `lamp:*` for a kind. */
+    /** An address, `lamp:*` for a kind, or a cluster, group or role of the tree. */
     readonly target?: string;
     readonly node?: string;
     readonly limit?: number;

@@ -1,3 +1,4 @@
+import { UnknownActorError } from "../../api/actor/errors.ts";
 import type {
   ConflictHistory,
   RecordedConflict,
@@ -15,6 +16,7 @@ import {
   type Resolution,
 } from "../../coordination/conflicts/conflict-entry.ts";
 import { defined } from "../../coordination/primitives/values.ts";
+import { expectedAgent, isTreeSelection } from "../../coordination/topology/address.ts";
 import { type Arguments, briefly, type MeshCommand, meshCommand } from "../command/command.ts";
 import { messageOf } from "../command/message.ts";
 import {
@@ -112,6 +114,10 @@ export const conflictsCommand: MeshCommand = meshCommand({
       refuse("--method cannot be combined with --value or --outcome");
   },
   run: async ({ mesh }, args): Promise<Outcome> => {
+    // The log is searched for one address, so the name of several agents would find nothing.
+    const { agent = "" } = args;
+    if (isTreeSelection(mesh.topology, agent) || mesh.topology.tree?.clusterNamed.has(agent))
+      throw new UnknownActorError(agent, expectedAgent(mesh.topology, agent));
     if (args.action !== "resolve") {
       const outcome = await look(mesh.conflicts, args);
       return "conflicts" in outcome ? { ...outcome, ...silenceOf(mesh.status().nodes) } : outcome;

@@ -39,7 +39,7 @@ import {
   type OperationHead,
   OperationTally,
 } from "../reports/operation-report.ts";
-import { DAY_MS, formatNumber } from "../terminal/format.ts";
+import { DAY_MS, formatDuration, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 import { DISTANT_MS, delayOf, runOrSchedule } from "./distant-operation.ts";
 import {
@@ -88,7 +88,7 @@ const OPERATION = {
   at: {
     schema: arrivalTime().optional(),
     help:
-      'when agents should be READY: "in 500ms", "in 10 minutes", a time, earliest-quorum (default; the soonest the quorum is ' +
+      'when agents should be READY: "in 500ms", "in 10 minutes", 18:30 (the next such local time), a date, earliest-quorum (default; the soonest the quorum is ' +
       "expected) or now (each as soon as it can)",
     value: "time",
     takesWords: true,
@@ -185,6 +185,7 @@ export const scatterCommand: MeshCommand = meshCommand({
   changed: () => true,
   actsOnAll,
   check: checkHold,
+  warnings: distantT,
   run: (session, args) => operate(session, args, { command: "scatter", verb: args.verb ?? "sync" }),
   render: renderOutcome,
   failed: missed,
@@ -224,6 +225,7 @@ export const cascadeCommand: MeshCommand = meshCommand({
   // The arguments of a resume do not say what it does.
   actsOnAll: (args) => args.resume === true || actsOnAll(args),
   touches: ({ resume, at, select = "all" }, mesh) => (resume ? agentsToResume(mesh, at) : select),
+  warnings: distantT,
   check: (args, refuse) => {
     checkHold(args, refuse);
     const other = Object.keys(args).find((name) => !WITH_RESUME.includes(name));
@@ -265,6 +267,13 @@ function checkHold(
   if (hold === true && noHold === true) refuse("expected --hold or --no-hold, got both", "noHold");
 }
 
+/** A line with the date of T, if `--at` has one that is not near. */
+function distantT({ at }: Pick<Given, "at">): string[] {
+  const delayMs = delayOf(at);
+  const isDate = typeof at === "string" && /^\d/.test(at);
+  return isDate && delayMs > DISTANT_MS ? [`T is ${at} (in ${formatDuration(delayMs)})`] : [];
+}
+
 /** Only `act` on the whole mesh requires a step-up; the other verbs do not. */
 function actsOnAll({ verb, select = "all" }: Pick<Given, "verb" | "select">): boolean {
   return verb === "act" && entriesOf(select).includes("all");
@@ -278,6 +287,7 @@ async function operate(session: MeshSession, args: Given, head: OperationHead): 
       repeated({ ...session, signal }, { ...args, id }, head),
     );
   const mayReturn = session.onLater !== undefined && isSingle && delayOf(args.at) > DISTANT_MS;
+  if (!mayReturn) for (const line of distantT(args)) session.tell?.(line);
   if (args.id !== undefined || !mayReturn) return run(args.id);
   return run(`${head.command}-${randomBytes(4).toString("hex")}`);
 }

@@ -2,6 +2,7 @@
 import { DATA } from "../command/arguments.ts";
 import { type FrontEndCommand, frontEndCommand } from "../command/command.ts";
 import { dataFolder, type FrontEnd, type LanguageModel, say } from "../command/front-end.ts";
+import type { Size } from "../command/mesh-connection.ts";
 import { text } from "../command/values.ts";
 import { writtenCommand } from "../command/written-command.ts";
 import { ControlClient } from "../control/control-client.ts";
@@ -12,6 +13,7 @@ import {
   proposedBy,
 } from "../grammar/language-model.ts";
 import { asOvernightOutages } from "../grammar/overnight.ts";
+import { StandIns } from "../grammar/stand-ins.ts";
 import { type Understanding, understand } from "../grammar/understand.ts";
 import { errorMessageOf, NoMeshError } from "../terminal/exit.ts";
 import type { Style } from "../terminal/style.ts";
@@ -42,12 +44,14 @@ export const sayCommand: FrontEndCommand = frontEndCommand({
   inRepl: true,
   run: async (frontEnd, { words, data, ...flags }): Promise<Said> => {
     const model = languageModel(frontEnd.env, flags);
-    const heard = understand(words, frontEnd.commands);
+    const { kinds = [], services, tree } = (await meshSizeOf(frontEnd, data)) ?? {};
+    const heard = new StandIns(kinds, services, tree).read(words, (said) =>
+      understand(said, frontEnd.commands),
+    );
     const proposal =
       heard.understood || model === undefined ? undefined : await ask(frontEnd, model, words);
-    const outages = asOvernightOutages(heard, words);
-    const understanding =
-      outages && (await hasServices(frontEnd, data)) ? outages : (proposal ?? heard);
+    const outages = services && asOvernightOutages(heard, words);
+    const understanding = outages ?? proposal ?? heard;
     const command = frontEnd.commands.find(({ name }) => name === understanding.command);
     return {
       understanding,
@@ -60,15 +64,15 @@ export const sayCommand: FrontEndCommand = frontEndCommand({
   exitCode: ({ understanding }) => (understanding.understood ? 0 : 1),
 });
 
-/** Whether the mesh that a prompt would talk to has services or containers. */
-async function hasServices(frontEnd: FrontEnd, data: string | undefined): Promise<boolean> {
-  if (frontEnd.meshSize !== undefined) return frontEnd.meshSize.services !== undefined;
+/** The size and names of the mesh that a prompt would talk to; undefined if none runs. */
+async function meshSizeOf(frontEnd: FrontEnd, data: string | undefined): Promise<Size | undefined> {
+  if (frontEnd.meshSize !== undefined) return frontEnd.meshSize;
   try {
     const client = await ControlClient.connect(dataFolder(frontEnd, data), frontEnd.env);
     client.close();
-    return client.size.services !== undefined;
+    return client.size;
   } catch (error) {
-    if (error instanceof NoMeshError) return false;
+    if (error instanceof NoMeshError) return undefined;
     throw error;
   }
 }

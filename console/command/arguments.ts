@@ -120,13 +120,16 @@ function parse(
 
 /**
  * The leading words that make a flag's value; an empty word ends them. If the next word could continue the value, as in
- * `in 1 hour and 30 minuts`, they are all taken, so that the value is refused instead of cut short.
+ * `in 1 hour and 30 minuts` or `6:30 pm`, they are all taken, so that the value is refused instead of cut short.
  */
 function wordsOfValue({ schema }: Parameter, given: readonly string[]): readonly string[] {
   const words = given.slice(0, Math.max(1, [...given, ""].indexOf("")));
   const isValid = (count: number): boolean =>
     schema.safeParse(words.slice(0, count).join(" ")).success;
-  if (isValid(1)) return words.slice(0, 1);
+  if (isValid(1))
+    return /^(?:[ap]\.?m\.?|today|tomorrow|utc|gmt)$/i.test(words[1] ?? "")
+      ? words
+      : words.slice(0, 1);
   const count = words.findLastIndex((_, index) => isValid(index + 1)) + 1;
   return count === 0 || /^(?:and$|\d)/i.test(words[count] ?? "") ? words : words.slice(0, count);
 }

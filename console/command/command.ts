@@ -10,10 +10,12 @@
  * plus step-up authentication to destroy. operator/authorizer.ts enforces this for every front end.
  */
 
+import { UnknownActorError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { AgentSelection } from "../../api/mesh/operation-api.ts";
 import type { ConflictLog } from "../../api/services/conflict-log.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
+import { expectedAgent, isTreeSelection } from "../../coordination/topology/address.ts";
 import { maskLogin } from "../../platform/logging/mask-login.ts";
 import { withoutSecrets } from "../operator/audit-entry.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
@@ -307,6 +309,7 @@ export function meshCommand<const P extends Parameters, Data>(
       );
       if (!isPlanned(args)) return spec.run(session, args);
       await spec.find?.(mesh, args);
+      checkPlaces(mesh, spec.parameters, args);
       // Reject a target that the command itself would reject, such as a worker.
       const target = Array.isArray(args.select) ? args.select : targetOf(args);
       if (touches === undefined) mesh.select(target);
@@ -328,6 +331,16 @@ export function meshCommand<const P extends Parameters, Data>(
     isUndoable: (args) => changed !== false && changesWith(args),
     changed: (data) => (changed === undefined ? !failed(data) : changed !== false && changed(data)),
   });
+}
+
+/** Throws for a role, or a group of several clusters, where the command itself takes only one agent or supervisor. */
+function checkPlaces({ topology }: Mesh, parameters: Parameters, args: Given): void {
+  for (const [name, { place, complete }] of Object.entries(parameters)) {
+    const given = String(args[name]);
+    const isPlace = place === "positional" && (complete === "address" || complete === "worker");
+    if (isPlace && args[name] !== undefined && isTreeSelection(topology, given))
+      throw new UnknownActorError(given, `a cluster, or ${expectedAgent(topology, given)}`);
+  }
 }
 
 function withSelectionSplit(mesh: Mesh, { select }: Parameters, args: Given): Given {

@@ -79,6 +79,8 @@ describe("durations", () => {
     ["1h30m", 5_400_000],
     ["1.5s", 1_500],
     ["10S", 10_000],
+    ["10 minutes", 600_000],
+    ["an hour and 30 min", 5_400_000],
     [10_000, 10_000],
   ]);
   refuses(type, /expected a duration with a unit, such as 500ms, 10s, 2m or 1h, from 1ms to 1d/, [
@@ -86,7 +88,8 @@ describe("durations", () => {
     "10",
     1.5,
     -10,
-    "10 s",
+    "10M",
+    "10 minuts",
     "s",
     "-1s",
     "0s",

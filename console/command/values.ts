@@ -6,9 +6,11 @@
 import { z } from "zod";
 import type { ChainHead } from "../../coordination/conflicts/log-chain.ts";
 import { type ArrivalTime, readArrivalTime } from "../../coordination/planning/arrival-time.ts";
+import { parseDurationMs } from "../../coordination/primitives/duration.ts";
 import { attempt, isRecord, parseJson } from "../../coordination/primitives/values.ts";
 import { type ClassShares, classCounts } from "../../coordination/topology/class-mix.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
+import { wallClock } from "../../platform/clock.ts";
 import {
   isListenAddress,
   type ListenAddress,
@@ -16,6 +18,7 @@ import {
 } from "../process/listen-address.ts";
 import { formatNumber } from "../terminal/format.ts";
 import { NAME } from "../terminal/names.ts";
+import { nextLocalTime } from "./local-time.ts";
 
 /** A schema that accepts text or the parsed value, and otherwise reports what it expected. */
 export type ValueType<T = unknown> = z.ZodType<T>;
@@ -28,14 +31,14 @@ export function wholeNumber(minimum: number, maximum: number): ValueType<number>
 }
 
 /**
- * Reads a duration with a unit (`500ms`, `10s`, `2m`, `1h`, `1h30m`) as milliseconds. A number is accepted as an
+ * Reads a duration with a unit (`500ms`, `10s`, `2m`, `1h30m`, `10 minutes`) as milliseconds. A number is accepted as an
  * already parsed duration sent through JSON. Text without a unit is rejected.
  */
 export function duration(minimumMs: number, maximumMs: number): ValueType<number> {
   const range = `from ${writtenDuration(minimumMs)} to ${writtenDuration(maximumMs)}`;
   return value(
     `a duration with a unit, such as 500ms, 10s, 2m or 1h, ${range}`,
-    { type: ["string", "integer"], pattern: DURATION.source },
+    { type: ["string", "integer"], examples: ["500ms", "1h30m", "10 minutes"] },
     integerFrom(readDuration, minimumMs, maximumMs),
   );
 }
@@ -77,14 +80,17 @@ export function httpUrl(): ValueType<URL> {
   );
 }
 
-/** Reads an operation's target time: `now`, `earliest-quorum`, `in 500ms` or ISO 8601. */
+/** Reads an operation's target time: `now`, `earliest-quorum`, `in 500ms` or ISO 8601. `18:30` becomes its next date. */
 export function arrivalTime(): ValueType<ArrivalTime> {
   return value(
-    'now, earliest-quorum, "in 500ms" or a time such as 2030-01-31T12:00:00Z',
+    'now, earliest-quorum, "in 500ms" or a time such as 18:30 or 2030-01-31T12:00:00Z',
     { type: ["string", "integer"] },
     (raw): ArrivalTime | undefined => {
       if (typeof raw !== "string" && typeof raw !== "number") return undefined;
-      const at = typeof raw === "string" ? raw.trim() : raw;
+      const at =
+        typeof raw === "string"
+          ? (nextLocalTime(raw.trim(), wallClock.nowMs()) ?? raw.trim())
+          : raw;
       return attempt(() => {
         readArrivalTime(at, 0);
         return at;
@@ -265,8 +271,8 @@ export function group(): ValueType<string> {
   );
 }
 
-/** The form of a tree's group or cluster, such as `line` or `line-7`. Only the mesh knows whether it has one. */
-const TREE_NAME = /^(?!sector-|cluster-)[A-Za-z_][\w-]*$/i;
+/** The form of a name of a tree, such as `line`, `line-7` or `line-7/pump-2`. Only the mesh knows whether it has one. */
+const TREE_NAME = /^(?!sector-|cluster-)[A-Za-z_][\w-]*(?:\/[\w-]+)?$/i;
 
 /** What {@link groupOrName} expects, for errors. */
 export const GROUP_OR_NAME = "sector-7, sector-7/cluster-4, lamp:* or lamp:porch";
@@ -417,24 +423,10 @@ function value<T>(
   return schema.meta({ ...json });
 }
 
-const DURATION = /^(?:\d+(?:\.\d+)?(?:ms|s|m|h|d))+$/;
-const UNIT_MS: Readonly<Record<string, number>> = {
-  ms: 1,
-  s: 1_000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
-
 function readDuration(raw: string): number | undefined {
-  const written = raw.trim().toLowerCase();
-  if (written.length > 40 || !DURATION.test(written)) return undefined;
-  let totalMs = 0;
-  for (const [, amount, unit] of written.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h|d)/g)) {
-    totalMs += Number(amount) * UNIT_MS[unit];
-  }
+  const durationMs = parseDurationMs(raw);
   // Round to whole milliseconds to remove floating-point error.
-  return Number.isFinite(totalMs) ? Math.round(totalMs) : undefined;
+  return durationMs === undefined ? undefined : Math.round(durationMs);
 }
 
 function readDigits(raw: string): number | undefined {
@@ -472,6 +464,14 @@ function integerFrom(
     return isWhole && read >= minimum && read <= maximum ? read : undefined;
   };
 }
+
+const UNIT_MS: Readonly<Record<string, number>> = {
+  ms: 1,
+  s: 1_000,
+  m: 60_000,
+  h: 3_600_000,
+  d: 86_400_000,
+};
 
 /** Formats a limit in the largest unit that divides it: `1h`, `10ms`. */
 function writtenDuration(ms: number): string {

@@ -1,14 +1,17 @@
 /**
  * Lets the grammar read sentences about named agents and the places of a tree. It knows only numeric addresses, and
  * would read a key as words. So each name is replaced with the address of an agent or cluster that no mesh has, each kind
- * with that of a sector, and the names are put back into the result.
+ * and role with that of a sector, and the names are put back into the result.
  */
 import { keyOfName } from "../../api/named/name.ts";
+import type { TreeNames } from "../../coordination/topology/tree.ts";
+import { type Extent, TreeWords } from "./tree-words.ts";
 import type { Understanding } from "./understand.ts";
 
 /** The number of the first sector that stands for something. No mesh has so many sectors. */
 const FIRST_SECTOR = 900_001;
 const STAND_IN = /sector-9\d{5}(?:\/cluster-1(?:\/agent-1)?)?/g;
+const BELOW_SECTOR = { several: "", cluster: "/cluster-1", agent: "/cluster-1/agent-1" };
 /** The commands for which a kind's plain word, as in "the services", may mean that kind. They carry no free text. */
 const TAKES_KIND: ReadonlySet<string | null> = new Set(["status", "agents", "top", "heal"]);
 
@@ -24,19 +27,13 @@ export class StandIns {
   readonly #services: readonly string[];
   /** Matches a name in a sentence, without the punctuation after it. */
   readonly #namePattern: RegExp;
-  /** Matches `line-7` or `office/reader`, whether or not the tree has it. A group's bare name may be an ordinary word. */
-  readonly #treePattern: RegExp;
+  readonly #tree: TreeWords;
   /** The names that have a stand-in, in the order of their sectors. */
   #names: string[] = [];
 
-  /** `kinds` are the names of the mesh's kinds, `services` those of its services, and `parts` those in its tree. */
-  constructor(
-    kinds: readonly string[],
-    services: readonly string[] = [],
-    parts: readonly string[] = [],
-  ) {
-    const part = String.raw`(?<![\w/:"'-])(?:${parts.join("|") || "(?!)"})`;
-    this.#treePattern = new RegExp(String.raw`${part}(?:(?:-\d+)?/[\w-]+|-\d+\b)`, "g");
+  /** `kinds` are the names of the mesh's kinds, `services` those of its services, and `tree` those in its tree. */
+  constructor(kinds: readonly string[], services: readonly string[] = [], tree?: TreeNames) {
+    this.#tree = new TreeWords(tree);
     this.#services = services;
     this.#kinds = kinds;
     const anyKind = kinds.map(escaped).join("|") || "(?!)";
@@ -46,17 +43,25 @@ export class StandIns {
 
   /** The stand-in of a name, valid until {@link clear}. Any other address is returned as it is. */
   of(address: string): string {
-    const isNamed = address.includes(":");
-    if (!isNamed && !this.hasTreeName(address)) return address;
+    const extent = this.#extentOf(address);
+    if (extent === undefined) return address;
     if (!this.#names.includes(address)) this.#names.push(address);
-    const sector = `sector-${FIRST_SECTOR + this.#names.indexOf(address)}`;
-    if (address.endsWith(":*")) return sector;
-    return isNamed || address.includes("/") ? `${sector}/cluster-1/agent-1` : `${sector}/cluster-1`;
+    return `sector-${FIRST_SECTOR + this.#names.indexOf(address)}${BELOW_SECTOR[extent]}`;
   }
 
-  /** Whether a text has the name of a tree's cluster or agent. */
+  #extentOf(address: string): Extent | undefined {
+    if (!address.includes(":")) return this.#tree.extentOf(address);
+    return address.endsWith(":*") ? "several" : "agent";
+  }
+
+  /** Whether an address is a name of the tree, or is meant as one. */
+  isTreeName(address: string): boolean {
+    return this.#tree.extentOf(address) !== undefined;
+  }
+
+  /** Whether a text has a word that can only be a name of the tree. */
   hasTreeName(text: string): boolean {
-    return text.search(this.#treePattern) >= 0;
+    return this.#tree.hasName(text);
   }
 
   /** Forgets all stand-ins. Call it between sentences. */
@@ -69,9 +74,13 @@ export class StandIns {
     let said = sentence;
     for (const place of KEY_PLACES)
       said = said.replace(place, (key) => this.#serviceOf(key) ?? key);
-    return said
-      .replaceAll(this.#namePattern, (name) => this.of(name))
-      .replaceAll(this.#treePattern, (name) => this.of(name));
+    said = said.replaceAll(this.#namePattern, (name) => this.of(name));
+    return this.#tree.withNames(said, (name) => this.of(name));
+  }
+
+  /** Like {@link hide}, also for names of the tree that may be ordinary words. */
+  hideAll(sentence: string): string {
+    return this.#tree.withPossibleNames(this.hide(sentence), (name) => this.of(name));
   }
 
   /** The name of the only service that has this key. */
@@ -102,7 +111,27 @@ export class StandIns {
       const isAboutKind = Object.values(meaning.arguments).includes(`${kind}:*`);
       if (isAboutKind && TAKES_KIND.has(meaning.command)) return meaning;
     }
-    return this.reveal(understand(hidden));
+    const meaning = this.#readHidden(hidden, understand);
+    const said = this.hideAll(sentence);
+    if (said === hidden) return meaning;
+    // A word such as "office" is a name only if the sentence then has it as an argument, and not within a message.
+    const named = this.#readHidden(said, understand);
+    const isArgument = Object.values(named.arguments)
+      .flat()
+      .some(
+        (value) =>
+          this.#names.includes(value as string) && !hidden.includes(this.of(value as string)),
+      );
+    // Several places make one command each, which `understandEach` finds.
+    const isList = !named.understood && (said.match(STAND_IN)?.length ?? 0) > 1;
+    return isArgument || isList || !meaning.understood ? named : meaning;
+  }
+
+  /** The grammar knows incidents only of sectors, and the command takes a tree's clusters too. */
+  #readHidden(hidden: string, understand: (sentence: string) => Understanding): Understanding {
+    const asSectors = hidden.replaceAll(/(?<=sector-9\d{5})\/cluster-1(?!\/)/g, "");
+    const ofSector = asSectors === hidden ? undefined : understand(asSectors);
+    return this.reveal(ofSector?.command === "incident" ? ofSector : understand(hidden));
   }
 
   #revealed<Value>(value: Value): Value | string {

@@ -14,8 +14,10 @@ import { circuitLine, frozenLine } from "./barriers.ts";
 import { type Concern, concernsOf } from "./concerns.ts";
 import { checkNativeCall, type Finding, type Proposal, thawOf } from "./incident-runbook.ts";
 
-const REACHED = "1 Can work reach it?";
-const WORKS = "2 Does it work?";
+/** The titles of the first two steps. */
+export const REACHED = "1 Can work reach it?";
+/** See {@link REACHED}. */
+export const WORKS = "2 Does it work?";
 /** The start of what a call waits for when its node's code is too old. */
 const AWAITS_UPGRADE = "a node whose kinds have ";
 
@@ -55,7 +57,8 @@ export async function* walkAgentRunbook(mesh: Mesh, name: string): AsyncGenerato
   yield await followUp(mesh, name);
 }
 
-function checkReachable(mesh: Mesh, why: Why): Finding {
+/** Whether the worker and the breaker of an agent let work through. */
+export function checkReachable(mesh: Mesh, why: Why): Finding {
   const { address, worker, workerAnswers, blockedBy } = why;
   const nativeCall = checkNativeCall(mesh, worker, REACHED);
   if (nativeCall !== undefined) return nativeCall;
@@ -92,7 +95,8 @@ async function codeMismatchOf(mesh: Mesh, why: Why): Promise<string | undefined>
   return unreadableState && `${fault}: ${unreadableState}`;
 }
 
-function checkWork(mesh: Mesh, why: Why, concern: Concern | undefined): Finding {
+/** What to do about an agent, given its concern. */
+export function checkWork(mesh: Mesh, why: Why, concern: Concern | undefined): Finding {
   const { address: name, current, unloaded, health } = why;
   if (concern === undefined) {
     const state = unloaded ? "unloaded; its next call activates it" : (health?.downReason ?? "up");
@@ -150,6 +154,7 @@ function checkRemote(name: string): string {
   return `check the process, power and network of ${shownAddress(name)}; the mesh uses it again once it answers`;
 }
 
-function proposal(command: string, args: Proposal["args"], why: string): Proposal {
+/** A command that `--yes` runs. */
+export function proposal(command: string, args: Proposal["args"], why: string): Proposal {
   return { command, args, why, person: false };
 }

@@ -9,6 +9,7 @@ import {
   type ServiceRestart,
 } from "../../coordination/registry/agent-health.ts";
 import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
+import { isInTreePart, isTreeName } from "../../coordination/topology/address.ts";
 import { formatDuration, formatMoment, formatMs, formatNumber } from "../terminal/format.ts";
 import { NAME, shownAddress, typedAddress } from "../terminal/names.ts";
 import { delayOf } from "../terminal/row.ts";
@@ -30,7 +31,7 @@ const MAX_SHOWN = 5;
 
 /** One agent that needs attention. */
 export interface Concern {
-  /** `kind:key`, or the address of an adapter's agent. */
+  /** `kind:key`, a name of the tree, or the address of an adapter's agent. */
   readonly address: string;
   /**
    * `failed`: quarantined or stopped, which `heal` repairs. `failing`: its device or service keeps answering with errors.
@@ -99,11 +100,15 @@ export async function unreachableAgents(mesh: Mesh, within?: string): Promise<Li
 
 /**
  * The concerns of the mesh or of a selection, the worst first; each agent has at most one. Of a fixed topology it has
- * only the unreachable agents, because its clusters are reported as a whole.
+ * only the unreachable agents, because its clusters are reported as a whole, unless `within` is a name of the tree.
  */
 export async function concernsOf(mesh: Mesh, within?: string): Promise<readonly Concern[]> {
   const { agents, stalled } = mesh.status();
-  if (mesh.named === undefined && agents.offline === 0) return [];
+  const { topology } = mesh;
+  const isOfTree = within !== undefined && isTreeName(topology, within);
+  if (mesh.named === undefined && agents.offline === 0 && !isOfTree) return [];
+  const isSingledOut = (address: string): boolean =>
+    isOfTree ? isInTreePart(topology, address, within) : NAME.test(address);
   const scope = { ...(within !== undefined && { within }), limit: MAX_CONCERNS };
   const down = agents.offline + agents.quarantined;
   const stuck = new Map<string, string>();
@@ -115,9 +120,7 @@ export async function concernsOf(mesh: Mesh, within?: string): Promise<readonly 
   const paused = new Map<string, string>();
   for (const refusal of mesh.tasks.paused())
     if (refusal.pausedMs > LONG_PAUSE_MS) paused.set(refusal.agent, describePause(refusal));
-  const names = [...stuck.keys(), ...paused.keys()]
-    .filter((address) => NAME.test(address))
-    .slice(0, MAX_CONCERNS);
+  const names = [...stuck.keys(), ...paused.keys()].filter(isSingledOut).slice(0, MAX_CONCERNS);
   const [worst, slowest, ...waiting] = await Promise.all([
     mesh.listAgents({ ...scope, worst: true, limit: down + MAX_CONCERNS }),
     mesh.listAgents({ ...scope, slow: true, state: "active" }),
@@ -127,7 +130,7 @@ export async function concernsOf(mesh: Mesh, within?: string): Promise<readonly 
   const concerns = new Map<string, Omit<Concern, "alike">>();
   const add = (row: ListedAgent, problem: Concern["problem"], what: string): void => {
     const { agentId: address, isAvoided } = row;
-    const isReported = problem === "unreachable" || NAME.test(address);
+    const isReported = problem === "unreachable" || isSingledOut(address);
     if (isReported && !concerns.has(address))
       concerns.set(address, { address, problem, what, isAvoided });
   };
@@ -138,7 +141,7 @@ export async function concernsOf(mesh: Mesh, within?: string): Promise<readonly 
       add(row, "failed", `is ${describeDown(row)}`);
     else if (row.isFailing) add(row, "failing", describeFailing(row));
   }
-  for (const row of waiting.flat().filter((each) => isWithin(each, within))) {
+  for (const row of waiting.flat().filter((each) => isOfTree || isWithin(each, within))) {
     const pause = paused.get(row.agentId);
     if (pause !== undefined) add(row, "paused", pause);
     else add(row, "stuck", stuck.get(row.agentId) ?? "is stuck");

@@ -1,4 +1,4 @@
-/** Status report of one kind (`service:*`) or one of its agents. */
+/** Status report of a kind (`service:*`), of a role or group of the tree, or of one agent. */
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { kindOfName } from "../../api/named/name.ts";

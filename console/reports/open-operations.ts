@@ -2,6 +2,7 @@
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { OpenOperation } from "../../api/mesh/operation-api.ts";
 import { wallClock } from "../../platform/clock.ts";
+import { localDateOf } from "../command/local-time.ts";
 import { formatDuration, formatMoment, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 import { tableOf } from "../terminal/table.ts";
@@ -27,11 +28,14 @@ export function waitingOf({ operations }: Mesh): { waitingOperations?: WaitingOp
 }
 
 /** `18:00:00.000Z (in 9m 58s)`, or `none` without a T. */
-export function describeT({ arrivalMs }: Pick<OpenOperation, "arrivalMs">): string {
+export function describeT(
+  { arrivalMs }: Pick<OpenOperation, "arrivalMs">,
+  format: (atMs: number) => string = formatMoment,
+): string {
   if (arrivalMs == null) return "none";
   const leftMs = arrivalMs - wallClock.nowMs();
   const left = leftMs > 0 ? `in ${formatDuration(leftMs)}` : `${formatDuration(-leftMs)} ago`;
-  return `${formatMoment(arrivalMs)} (${left})`;
+  return `${format(arrivalMs)} (${left})`;
 }
 
 /** The table of `operations`. */
@@ -41,7 +45,7 @@ export function renderOpenOperations(operations: readonly OpenOperation[], style
     ID: ({ id }) => id,
     WHAT: ({ kind, verb, call }) => (call ? `all ${call.kind}.${call.action}` : `${verb} ${kind}`),
     STATE: ({ state }) => state,
-    T: describeT,
+    T: (operation) => describeT(operation),
     AHEAD: has("aheadMs") && { right: ({ aheadMs }) => (aheadMs ? formatDuration(aheadMs) : "–") },
     AGENTS: { right: ({ selected }) => formatNumber(selected) },
     READY: { right: ({ ready }) => formatNumber(ready) },
@@ -56,7 +60,7 @@ export function renderScheduled({ scheduled }: Scheduled, style: Style): string 
   const { id, verb, kind, isStored } = scheduled;
   const restart = isStored ? "" : style.yellow(" It does not survive a restart of the mesh.");
   return [
-    `${style.green("scheduled")} ${id}: ${verb} ${kind} at ${describeT(scheduled)}`,
+    `${style.green("scheduled")} ${id}: ${verb} ${kind} at ${describeT(scheduled, localDateOf)}`,
     `It continues if you leave, and its result is shown here.${restart}`,
     `to cancel: operations cancel ${typedId(id)}`,
   ].join("\n");

@@ -78,9 +78,10 @@ export function placeReport(mesh: Mesh, target: string): PlaceReport {
     cluster,
     slow: count,
   }));
-  const quarantined = mesh.agents({ within: target, state: "quarantined", limit: MAX_SLOW });
+  const quarantined = mesh.agents({ within: target, state: "quarantined", limit: total });
   const overdue = overdueIn(mesh, target);
-  const inQuarantine = sum(({ quarantinedCount }) => quarantinedCount);
+  // A summary is as old as its last heartbeat.
+  const inQuarantine = quarantined.length;
   return {
     target,
     agents: { total, active: sum(({ activeCount }) => activeCount), quarantined: inQuarantine },

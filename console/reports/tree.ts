@@ -119,7 +119,7 @@ function topologyOf(mesh: Mesh, address: string | undefined, depth: number): Tre
   return { ...found, below: agentNodes(mesh, address) };
 }
 
-/** The agents of a kind (`lamp:*`) that are in memory, or the one with a name, below that selection. */
+/** The agents of a role, those of a kind (`lamp:*`) that are in memory, or the one with a name, below that selection. */
 export async function namedTreeOf(mesh: Mesh, address: string): Promise<TreeNode> {
   const rows = await mesh.listAgents({ within: address, limit: mesh.topology.agents });
   return totalOf(address, rows.map(agentNode));

@@ -1,4 +1,5 @@
 import { ArgumentError } from "../primitives/check.ts";
+import { parseDurationMs } from "../primitives/duration.ts";
 
 /** The latest time of a Date, ms since the epoch. */
 export const MAX_DATE_MS = 8.64e15;
@@ -24,17 +25,7 @@ export type Arrival =
       readonly orLater?: boolean;
     };
 
-/** The spellings of each unit, and its length in ms. */
-const UNITS: readonly (readonly [RegExp, number])[] = [
-  [/^(ms|msecs?|milliseconds?)$/, 1],
-  [/^(s|secs?|seconds?)$/, 1000],
-  [/^(m|mins?|minutes?)$/, 60_000],
-  [/^(h|hrs?|hours?)$/, 3_600_000],
-  [/^(d|days?)$/, 86_400_000],
-];
 const DELAY = /^in\s+(.+)$/is;
-/** One count with its unit, and what separates it from the next. */
-const TERM = /(\d+(?:\.\d+)?|an?\b)\s*([a-z]+)(?:[\s,]+and\s+|[\s,]*)/gy;
 const EXPECTED =
   'a time (ms of the epoch, a Date, ISO 8601), "in 500ms", "in 10 minutes", "now" or "earliest-quorum"';
 
@@ -45,7 +36,8 @@ const EXPECTED =
 export function readArrivalTime(at: ArrivalTime, nowMs: number, wallOffsetMs = 0): Arrival {
   if (at === "now" || at === "earliest-quorum") return { kind: at };
   const delay = typeof at === "string" ? DELAY.exec(at.trim()) : null;
-  const atMs = delay === null ? dateMs(at) - wallOffsetMs : nowMs + durationMs(delay[1]);
+  const atMs =
+    delay === null ? dateMs(at) - wallOffsetMs : nowMs + (parseDurationMs(delay[1]) ?? Number.NaN);
   if (!(Math.abs(atMs) <= MAX_DATE_MS)) throw new ArgumentError("at", EXPECTED, String(at));
   return delay === null ? { kind: "time", atMs, wallOffsetMs } : { kind: "time", atMs };
 }
@@ -60,18 +52,4 @@ function dateMs(at: ArrivalTime): number {
 /** Date.parse takes 30 February for a day in March. */
 function isDayOfMonth(day: string): boolean {
   return new Date(day).getUTCDate() === Number(day.slice(8));
-}
-
-/** NaN if the text is no duration. */
-function durationMs(text: string): number {
-  // A capital M could mean months.
-  const lower = text.replace(/[a-z]{2,}/gi, (word) => word.toLowerCase());
-  let sumMs = 0;
-  let length = 0;
-  for (const [term, count, unit] of lower.matchAll(TERM)) {
-    const unitMs = UNITS.find(([spelling]) => spelling.test(unit))?.[1] ?? Number.NaN;
-    sumMs += (count.startsWith("a") ? 1 : Number(count)) * unitMs;
-    length += term.length;
-  }
-  return length === text.length ? sumMs : Number.NaN;
 }

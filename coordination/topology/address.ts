@@ -7,7 +7,7 @@
  */
 import type { IndexRange } from "./placement.ts";
 import { agentIndex, coordinatorOf, kindOf, leadOf, type Topology } from "./topology.ts";
-import { agentNameAt, rowOfAgentName, rowsOfPart } from "./tree.ts";
+import { agentNameAt, identityOf, roleAt, rowOfAgentName, rowsOfPart } from "./tree.ts";
 
 const ADDRESS = /^sector-(\d+)(?:\/cluster-(\d+)(?:\/agent-(\d+))?)?$/;
 /** What follows the slash is the name that a child was given, for people to read. */
@@ -96,6 +96,27 @@ export function isAtOrBelow(topology: Topology, address: string, place: string):
   return `${withoutTreeName(topology, address)}/`.startsWith(
     `${withoutTreeName(topology, place)}/`,
   );
+}
+
+/** Whether a text names agents of the tree: one agent, a cluster, a group, a role, or a role within a cluster or group. */
+export function isTreeName(topology: Topology, text: string): boolean {
+  return indexOfName(topology, text) !== undefined || isTreeSelection(topology, text);
+}
+
+/** Whether a text names agents of the tree that no one supervisor has: a role, or a group of several clusters. */
+export function isTreeSelection(topology: Topology, text: string): boolean {
+  return indexOfName(topology, text) === undefined && rowsOfPart(topology.tree, text) !== undefined;
+}
+
+/** Whether `address` is one of the agents that a name of the tree selects: see {@link isTreeName}. */
+export function isInTreePart(topology: Topology, address: string, name: string): boolean {
+  const { tree } = topology;
+  const row = tree === undefined ? -1 : indexOfAddress(topology, address);
+  if (tree === undefined || roleAt(tree, row) === undefined) return false;
+  const { group, role } = identityOf(tree, row);
+  const agent = addressOf(topology, row);
+  const [cluster] = agent.split("/");
+  return [agent, cluster, group, role, `${cluster}/${role}`, `${group}/${role}`].includes(name);
 }
 
 /** What an error expects in place of a text that is no agent's address. */

@@ -56,7 +56,10 @@ export const deadLettersCommand: MeshCommand = meshCommand({
       DEAD_LETTER_REASONS,
       `filter by reason: ${DEAD_LETTER_REASONS.join(", ")}`,
     ),
-    target: addressOption("an address", "filter by target address, or by kind: lamp:*"),
+    target: addressOption(
+      "an address",
+      "filter by target: an address, a name of the tree, or a kind such as lamp:*",
+    ),
     all: flagOption("replay every dead letter"),
     limit: countOption(
       1,

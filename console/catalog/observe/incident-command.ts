@@ -1,15 +1,19 @@
-/** `incident`: runs the automatable steps of the runbook for an unresponsive sector or named agent. */
+/** `incident`: runs the automatable steps of the runbook for an unresponsive sector, part of the tree or named agent. */
 
+import { UnknownActorError } from "../../../api/actor/errors.ts";
+import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import { keyOfName } from "../../../api/named/name.ts";
+import { expectedAgent, isTreeName } from "../../../coordination/topology/address.ts";
 import { systemClock } from "../../../platform/clock.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { isNameIn } from "../../command/named-call.ts";
 import { addressArgument, flagOption } from "../../command/parameters.ts";
-import { text } from "../../command/values.ts";
+import { needsTree, text } from "../../command/values.ts";
 import { writtenCommand } from "../../command/written-command.ts";
 import { walkAgentRunbook } from "../../reports/agent-runbook.ts";
 import { type Finding, type Proposal, walkRunbook } from "../../reports/incident-runbook.ts";
-import { errorMessageOf } from "../../terminal/exit.ts";
+import { walkTreeRunbook } from "../../reports/tree-runbook.ts";
+import { errorMessageOf, usageError } from "../../terminal/exit.ts";
 import { NAME, typedAddress } from "../../terminal/names.ts";
 import { type Style, styleState } from "../../terminal/style.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
@@ -39,9 +43,11 @@ export interface IncidentReport {
   readonly target: string;
   readonly atMs: number;
   readonly steps: readonly IncidentStep[];
-  /** Whether the sector or agent is healthy. */
+  /** Whether the target is healthy. */
   readonly resolved: boolean;
 }
+
+const SECTOR = /^sector-\d+$/;
 
 /** `incident TARGET [--yes]`. */
 export const incidentCommand: MeshCommand = meshCommand({
@@ -53,7 +59,7 @@ export const incidentCommand: MeshCommand = meshCommand({
   parameters: {
     target: addressArgument(
       text("an address such as sector-12 or service:auth"),
-      "the sector, or a named agent, device or service",
+      "the sector, a name of the tree, or a named agent, device or service",
     ),
     yes: flagOption("also run the steps that change the mesh"),
   },
@@ -61,10 +67,7 @@ export const incidentCommand: MeshCommand = meshCommand({
   changes: ({ yes }) => yes === true,
   check: ({ target }, refuse) => {
     const isOneName = NAME.test(target) && keyOfName(target) !== "*";
-    if (!isOneName && !/^sector-\d+$/.test(target))
-      refuse(
-        `target: expected a sector such as sector-12, or one name such as service:auth, got ${JSON.stringify(target)}`,
-      );
+    if (!isOneName && !SECTOR.test(target) && !needsTree(target)) refuse(noTarget(target));
   },
   run: async (
     { mesh, tell, perform, commands, signal },
@@ -90,8 +93,8 @@ export const incidentCommand: MeshCommand = meshCommand({
       }
     };
     const steps: IncidentStep[] = [];
-    const isName = isNameIn(mesh, target);
-    for await (const finding of (isName ? walkAgentRunbook : walkRunbook)(mesh, target)) {
+    const walk = runbookOf(mesh, target);
+    for await (const finding of walk(mesh, target)) {
       const { step, state, found, proposals = [], decide = [] } = finding;
       const done: IncidentCommand[] = [];
       // Run in order, so that a target is isolated before it is restarted.
@@ -103,7 +106,7 @@ export const incidentCommand: MeshCommand = meshCommand({
       atMs: systemClock.dateMs(),
       steps,
       // The last step checks the target again, after any repairs. A sector's does not cover its coordinator.
-      resolved: steps.at(-1)?.state === "ok" && (isName || steps[1].state === "ok"),
+      resolved: steps.at(-1)?.state === "ok" && (walk !== walkRunbook || steps[1].state === "ok"),
     };
   },
   render: renderIncident,
@@ -111,6 +114,19 @@ export const incidentCommand: MeshCommand = meshCommand({
   // Its nested commands are recorded for `undo` individually.
   changed: () => false,
 });
+
+function runbookOf(mesh: Mesh, target: string): typeof walkRunbook {
+  const { topology } = mesh;
+  if (isNameIn(mesh, target)) return walkAgentRunbook;
+  if (isTreeName(topology, target)) return walkTreeRunbook;
+  if (!needsTree(target)) return walkRunbook;
+  if (topology.tree === undefined) throw usageError("incident", noTarget(target));
+  throw new UnknownActorError(target, expectedAgent(topology, target));
+}
+
+function noTarget(target: string): string {
+  return `target: expected a sector such as sector-12, or one name such as service:auth, got ${JSON.stringify(target)}`;
+}
 
 /** Whether a command's data is an incident report. */
 export function isIncidentReport(data: unknown): data is IncidentReport {

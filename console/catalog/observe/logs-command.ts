@@ -2,7 +2,7 @@
 
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { LogEntry, LogEntryLevel } from "../../../api/services/log-api.ts";
-import { indexOfAddress } from "../../../coordination/topology/address.ts";
+import { isInTreePart, isTreeName } from "../../../coordination/topology/address.ts";
 import { systemClock } from "../../../platform/clock.ts";
 import { RECENT_LINES } from "../../../platform/logging/recent-log.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
@@ -37,7 +37,7 @@ export const logsCommand: MeshCommand = meshCommand({
   parameters: {
     about: addressArgument(
       text("an address or a worker such as worker-1").optional(),
-      "only lines that name this agent, cluster, sector or worker",
+      "only lines that name this agent, cluster, group, role, sector or worker",
     ),
     level: choiceOption("level", LEVELS, `only this level and above: ${LEVELS.join(", ")}`),
     since: durationOption(1, 366 * DAY_MS, "only lines newer than this, such as 5m"),
@@ -58,14 +58,12 @@ export const logsCommand: MeshCommand = meshCommand({
   },
   run: ({ mesh }, { about, level = "debug", since, grep, limit }): readonly LogEntry[] => {
     const fromMs = since === undefined ? 0 : systemClock.dateMs() - since;
-    if (about !== undefined && !ADDRESS.test(about) && !NAME.test(about))
-      checkTreeName(mesh, about);
-    const named = about === undefined ? undefined : patternOf(about);
+    const isAbout = about === undefined ? () => true : matcherOf(mesh, about);
     const matches = (entry: LogEntry): boolean => {
       if (entry.timeMs < fromMs || LEVELS.indexOf(entry.level) < LEVELS.indexOf(level))
         return false;
       const line = `${entry.thread} ${entry.message} ${JSON.stringify(entry.fields)}`;
-      return (named?.test(line) ?? true) && line.toLowerCase().includes(grep?.toLowerCase() ?? "");
+      return isAbout(line) && line.toLowerCase().includes(grep?.toLowerCase() ?? "");
     };
     return mesh
       .logs()
@@ -78,12 +76,19 @@ export const logsCommand: MeshCommand = meshCommand({
       : entries.map((entry) => renderEntry(entry, style)).join("\n"),
 });
 
-/** A word that is no name of the mesh's tree was probably meant as a text to search for. */
-function checkTreeName({ topology }: Mesh, about: string): void {
-  const { tree } = topology;
-  if (tree !== undefined && (indexOfAddress(topology, about) >= 0 || tree.parts.includes(about)))
-    return;
-  throw usageError("logs", noAddress(about), "about");
+/** Returns whether a line mentions `about`. A word that is no name of the tree was probably meant as a text to search for. */
+function matcherOf({ topology }: Mesh, about: string): (line: string) => boolean {
+  if (isTreeName(topology, about))
+    return (line) =>
+      (line.match(/[\w-]+(?:\/[\w-]+)?/g) ?? []).some(
+        (word) =>
+          [word, word.replace(/-\d+$/, "")].includes(about) || isInTreePart(topology, word, about),
+      );
+  const isAddress = ADDRESS.test(about) || NAME.test(about);
+  if (!isAddress && !(about === "orchestrator" && topology.tree !== undefined))
+    throw usageError("logs", noAddress(about), "about");
+  const pattern = patternOf(about);
+  return (line) => pattern.test(line);
 }
 
 function noAddress(about: string): string {

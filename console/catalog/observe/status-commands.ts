@@ -1,6 +1,7 @@
 /** Commands that show the whole mesh: status, tree, top. They read only shared memory. */
 
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import { isTreeSelection } from "../../../coordination/topology/address.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import {
   addressArgument,
@@ -40,6 +41,12 @@ function checkPlace({ topology }: Mesh, command: string, field: string, place?: 
     throw usageError(command, `${field}: expected ${GROUP_OR_NAME}, got "${place}"`, field);
 }
 
+/** Whether a target names agents by themselves, and not through their sector or cluster. */
+function isOfAgents({ topology }: Mesh, target: string): boolean {
+  const isAgent = needsTree(target) && target.includes("/");
+  return target.includes(":") || isAgent || isTreeSelection(topology, target);
+}
+
 /** `status [target]`: the status box of the mesh, or a report on one sector or cluster. */
 export const statusCommand: MeshCommand = meshCommand({
   name: "status",
@@ -47,7 +54,7 @@ export const statusCommand: MeshCommand = meshCommand({
   parameters: {
     target: addressArgument(
       groupOrName().optional(),
-      "a sector or cluster (7 and 7/4 also work), a kind such as service:*, or a named agent (default: the whole mesh)",
+      "a sector or cluster (7 and 7/4 also work), a name of the tree, a kind such as service:*, or a named agent (default: the whole mesh)",
     ),
   },
   examples: ["status", "status --json", "status sector-7", "status 'service:*'"],
@@ -58,7 +65,7 @@ export const statusCommand: MeshCommand = meshCommand({
       const [kinds, concerns] = await Promise.all([kindsOf(mesh), concernsOf(mesh)]);
       return { ...statusDocument(mesh.status(), kinds, concerns), ...waitingOf(mesh) };
     }
-    if (target.includes(":")) return nameReport(mesh, target);
+    if (isOfAgents(mesh, target)) return nameReport(mesh, target);
     return withConcerns(placeReport(mesh, target), await concernsOf(mesh, target));
   },
   render: (data, style) => {
@@ -77,7 +84,7 @@ export const treeCommand: MeshCommand = meshCommand({
   parameters: {
     address: addressArgument(
       groupOrName().optional(),
-      "root of the tree; 7, 7/4 and a kind such as lamp:* also work (default: the whole mesh)",
+      "root of the tree; 7, 7/4, a role and a kind such as lamp:* also work (default: the whole mesh)",
     ),
     depth: countOption(1, 3, "levels to show below it (default: 1)"),
   },
@@ -85,7 +92,8 @@ export const treeCommand: MeshCommand = meshCommand({
   changes: false,
   run: ({ mesh }, { address, depth }): TreeNode | Promise<TreeNode> => {
     checkPlace(mesh, "tree", "address", address);
-    return address?.includes(":")
+    const isGroup = mesh.topology.tree?.layout.some(({ name }) => name === address);
+    return address !== undefined && !isGroup && isOfAgents(mesh, address)
       ? namedTreeOf(mesh, address)
       : treeOf(mesh, address === "orchestrator" ? undefined : address, depth ?? 1);
   },

@@ -159,7 +159,9 @@ function more(count: number): string {
   return `and ${formatNumber(count - SHOWN)} more (--json lists all)`;
 }
 
-/** An address in upper case, except that case is part of a key. */
+/** An address in upper case, except that case is part of a key, and of a name in a tree. */
 function headline(address: string): string {
-  return address.includes(":") ? address : address.toUpperCase();
+  return /^(?:(?:sector|spawned|worker)-\d|(?:orchestrator|mesh)$)[^:]*$/.test(address)
+    ? address.toUpperCase()
+    : address;
 }

@@ -5,7 +5,6 @@ import {
   type MatchedLetter,
   replayAll,
 } from "../../../actors/inspection/replay-all.ts";
-import { isSelected } from "../../../actors/thread/addresses.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { DeadLetters } from "../../../api/mesh/dead-letter-api.ts";
 import type { NamedClient } from "../../../named/client.ts";
@@ -81,7 +80,7 @@ export function distributedDeadLetters(
       const others = gossip
         .letters()
         .filter((letter) => reason === undefined || letter.reason === reason)
-        .filter((letter) => target === undefined || isSelected(letter.target, target));
+        .filter((letter) => target === undefined || local.isFor(letter, target));
       return [...own, ...others].sort((one, other) => other.atMs - one.atMs).slice(0, limit);
     },
 

@@ -1,0 +1,97 @@
+/** Finds the names of a tree in a sentence. */
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import type { TreeNames } from "../../coordination/topology/tree.ts";
+
+/** What a name stands for: one agent, one cluster, or the agents of a role or of a group with several clusters. */
+export type Extent = "agent" | "cluster" | "several";
+
+/** A name is not part of a longer word, an address or a quotation. */
+const BEFORE = String.raw`(?<![\w/:"'-])`;
+const ARTICLES = "(?:(?:the|my|our|all) )*";
+
+/** The words of one tree. Names are matched in any case, and replaced in the tree's own spelling. */
+export class TreeWords {
+  readonly #tree: TreeNames;
+  /** Matches what can only be meant as a name, whether or not the tree has it: `line-7`, `office/reader`, `cab07`. */
+  readonly #certain: RegExp;
+  /** Matches what may also be ordinary words: `office`, `the lamps`, `lamp p17`. */
+  readonly #possible: RegExp;
+  /** By each name in lower case, and by an agent's name without its cluster: the full names. Built on first use. */
+  #spellings: Map<string, string[]> | undefined;
+
+  /** Without a tree, no word is a name. */
+  constructor(tree: TreeNames = { clusterNames: [], groupOf: [], agentNames: [], parts: [] }) {
+    this.#tree = tree;
+    const anyOf = (words: readonly string[]): string =>
+      `(?:${[...new Set(words)].join("|") || "(?!)"})`;
+    const part = anyOf(tree.parts);
+    // In a tree with `cab07`, `cab99` is a mistaken name too.
+    const coded = anyOf(
+      tree.parts.filter((name) => /\d/.test(name)).map((name) => name.replaceAll(/\d+/g, "\\d+")),
+    );
+    const forms = [
+      String.raw`(?:${part}|${coded})(?:-\d+)?/[\w-]+`,
+      String.raw`${part}-(?:\w+-)*\w*\d[\w-]*`,
+      coded,
+    ];
+    this.#certain = new RegExp(String.raw`${BEFORE}${anyOf(forms)}(?![\w:-])`, "gi");
+    this.#possible = new RegExp(
+      String.raw`${BEFORE}${ARTICLES}(${part})(?:e?s|([ -][\w-]+))?(?![\w/:"-])`,
+      "gi",
+    );
+  }
+
+  /** Whether a text has a word that can only be a name. */
+  hasName(text: string): boolean {
+    return text.search(this.#certain) >= 0;
+  }
+
+  /** What an address stands for; undefined if it is not of the tree. */
+  extentOf(address: string): Extent | undefined {
+    const { clusterNames, parts } = this.#tree;
+    if (address !== "" && clusterNames.includes(address)) return "cluster";
+    if (parts.includes(address)) return "several";
+    if (!this.hasName(address)) return undefined;
+    const [, own] = address.split("/");
+    if (own === undefined) return "cluster";
+    return parts.includes(own) && this.#fullName(address) === undefined ? "several" : "agent";
+  }
+
+  /** Replaces each word that can only be a name by what `replace` makes of that name. */
+  withNames(sentence: string, replace: (name: string) => string): string {
+    return sentence.replaceAll(this.#certain, (word) => replace(this.#fullName(word) ?? word));
+  }
+
+  /** Replaces the words that may be names. */
+  withPossibleNames(sentence: string, replace: (name: string) => string): string {
+    return sentence.replaceAll(this.#possible, (words, part: string, next = "") => {
+      const one = next === "" ? undefined : this.#fullName(`${part}-${next.slice(1)}`);
+      if (one !== undefined) return replace(one);
+      if (next.startsWith("-")) return words;
+      return (
+        replace(
+          this.#tree.parts.find((name) => name.toLowerCase() === part.toLowerCase()) ?? part,
+        ) + next
+      );
+    });
+  }
+
+  /** The cluster or agent that a word names; undefined unless there is exactly one. */
+  #fullName(word: string): string | undefined {
+    this.#spellings ??= spellingsOf(this.#tree);
+    const names = this.#spellings.get(word.toLowerCase()) ?? [];
+    return names.length === 1 ? names[0] : names.find((name) => name === word);
+  }
+}
+
+function spellingsOf({ clusterNames, groupOf, agentNames }: TreeNames): Map<string, string[]> {
+  const spellings = new Map<string, string[]>();
+  const add = (word: string, name: string): void =>
+    void getOrCreate(spellings, word.toLowerCase(), () => []).push(name);
+  for (const [index, cluster] of clusterNames.entries()) {
+    if (cluster !== "") add(cluster, cluster);
+    for (const own of agentNames[groupOf[index]] ?? [])
+      for (const word of [own, `${cluster}/${own}`]) add(word, `${cluster}/${own}`);
+  }
+  return spellings;
+}
