@@ -2,7 +2,9 @@
  * Tells an error about the called agent from the same error about another agent, which the action has called. Both have
  * the same code, so these errors name their subject in the fields `agent` and `action`.
  */
+
 import { MeshError } from "../api/actor/errors.ts";
+import { fieldlessErrorText } from "../storage/migrations/fieldless-errors.ts";
 
 /** The codes of errors that name their subject. */
 export type SubjectCode = "MESH_NOT_FOUND" | "MESH_RUN_NOT_FOUND" | "MESH_FORBIDDEN";
@@ -22,22 +24,7 @@ export function errorAbout(code: SubjectCode, subject: ErrorSubject, text: strin
 export function isErrorAbout(thrown: unknown, code: SubjectCode, subject: ErrorSubject): boolean {
   const error = Object(thrown);
   if (error.code !== code) return false;
-  if (error.agent === undefined) return String(error.message).startsWith(legacyText(code, subject));
+  if (error.agent === undefined)
+    return String(error.message).startsWith(fieldlessErrorText(code, subject));
   return error.agent === subject.agent && error.action === subject.action;
-}
-
-/**
- * How releases up to 0.5.0 began the message. Their errors lack the fields, and still come from older nodes and from stored
- * runs. Do not reword these texts together with the current messages.
- */
-function legacyText(code: SubjectCode, { agent, action = "" }: ErrorSubject): string {
-  const quoted = (text: string): string => JSON.stringify(text.slice(0, 80));
-  switch (code) {
-    case "MESH_NOT_FOUND":
-      return `${agent} does not exist`;
-    case "MESH_RUN_NOT_FOUND":
-      return `the signal ${action} of ${agent} `;
-    case "MESH_FORBIDDEN":
-      return `not allowed to call ${quoted(action)} of ${quoted(agent)}`;
-  }
 }

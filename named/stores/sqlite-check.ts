@@ -1,8 +1,10 @@
 /** Reads everything in an SQLite store. That takes long, so it runs on a separate thread: see `inspectStore`. */
+
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { openSqlite } from "../../platform/databases/sqlite.ts";
 import { isStructural, StructureError } from "../../platform/databases/sqlite-damage.ts";
+import { FORMAT, NO_CHECKSUM, readFormat } from "../../storage/migrations/sqlite-store.ts";
 import { type ChangingStep, ChangingSteps } from "./changing-steps.ts";
 import { isDamaged } from "./damage.ts";
 import { FIRST_ROWS } from "./dump.ts";
@@ -11,7 +13,7 @@ import { blobOf, rangeAfter } from "./ordered-keys.ts";
 import { readWrites } from "./row-writes.ts";
 import { dumpSteps } from "./sqlite-dump.ts";
 import { SqliteReader } from "./sqlite-reader.ts";
-import { FORMAT, KEY_OF, NO_CHECKSUM, readFormat } from "./sqlite-schema.ts";
+import { KEY_OF } from "./sqlite-schema.ts";
 import { RESERVED_PREFIX, type StoredAgent } from "./store.ts";
 
 /** An agent that has lost data. */

@@ -10,6 +10,7 @@ import { attempt } from "../../coordination/primitives/values.ts";
 import type { SqliteDatabase } from "../../platform/databases/sqlite.ts";
 import { flushFile, syncDirectory, syncFile } from "../../platform/files/atomic-write.ts";
 import { turnOfEventLoop } from "../../platform/scheduler.ts";
+import { FORMAT, migrate } from "../../storage/migrations/sqlite-store.ts";
 import { bodyWithoutRows, hasRows, isKnownFormat, readHead, withBody } from "../state/record.ts";
 import { isDamaged } from "./damage.ts";
 import { FIRST_ROWS } from "./dump.ts";
@@ -18,7 +19,7 @@ import { PAGE_BYTES, type Row, readWrites } from "./row-writes.ts";
 import { textOf } from "./rows.ts";
 import { indexesDiffer, SqliteReader } from "./sqlite-reader.ts";
 import { createUnsynced } from "./sqlite-recovery.ts";
-import { columns, FORMAT, migrate } from "./sqlite-schema.ts";
+import { columns } from "./sqlite-schema.ts";
 import { putAgents, putValue } from "./sqlite-writes.ts";
 import type { StoredAgent } from "./store.ts";
 

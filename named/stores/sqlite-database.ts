@@ -16,6 +16,7 @@ import { syncDirectory } from "../../platform/files/atomic-write.ts";
 import { memoryLimitBytes } from "../../platform/heap.ts";
 import { SerialTasks } from "../../platform/promises.ts";
 import { realPause, turnOfEventLoop } from "../../platform/scheduler.ts";
+import { FORMAT, migrate, readFormat } from "../../storage/migrations/sqlite-store.ts";
 import { agentDamaged, isDamaged } from "./damage.ts";
 import { type DumpPart, DumpWriter } from "./dump.ts";
 import type { IndexHit } from "./index-entries.ts";
@@ -31,7 +32,7 @@ import { dumpSteps } from "./sqlite-dump.ts";
 import { storeDamaged } from "./sqlite-errors.ts";
 import { damagedAgent, SqliteReader } from "./sqlite-reader.ts";
 import { rebuildStore } from "./sqlite-rebuild.ts";
-import { FORMAT, INCREMENTAL, migrate, readFormat } from "./sqlite-schema.ts";
+import { INCREMENTAL } from "./sqlite-schema.ts";
 import { putAgents, putValue } from "./sqlite-writes.ts";
 import type { AgentSize, DueAgent, DueQuery, StoredAgent, Swap } from "./store.ts";
 

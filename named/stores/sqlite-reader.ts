@@ -5,21 +5,14 @@ import {
   type SqliteValue,
 } from "../../platform/databases/sqlite.ts";
 import { StructureError } from "../../platform/databases/sqlite-damage.ts";
+import { FORMAT, FORMAT_WITH_TABLES } from "../../storage/migrations/sqlite-store.ts";
 import { DAMAGED } from "./damage.ts";
 import type { IndexHit } from "./index-entries.ts";
 import { blobOf, byteStringOf, type KeyRange, rangeAfter } from "./ordered-keys.ts";
 import { KEEP_ROWS, pageLength, type Row } from "./row-writes.ts";
 import { agentOfRow, bytesOf, hitOfRow, kindRange, pageOf, sizeOfRow, textOf } from "./rows.ts";
 import { agentChecksum, headChecksum, matches, valueChecksum } from "./sqlite-checksums.ts";
-import {
-  byFirstIndex,
-  bySecondIndex,
-  columns,
-  FORMAT,
-  FORMAT_WITH_TABLES,
-  KEY_OF,
-  type Table,
-} from "./sqlite-schema.ts";
+import { byFirstIndex, bySecondIndex, columns, KEY_OF, type Table } from "./sqlite-schema.ts";
 import type { AgentSize, DueAgent, DueQuery, StoredAgent } from "./store.ts";
 
 /** A result row. */

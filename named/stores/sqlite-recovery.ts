@@ -1,4 +1,5 @@
 /** Builds a sound SQLite store from the pages of a damaged one. */
+
 import { rmSync } from "node:fs";
 import { parseJson } from "../../coordination/primitives/values.ts";
 import {
@@ -10,11 +11,12 @@ import {
 import { type SqliteCell, SqliteCells } from "../../platform/databases/sqlite-cells.ts";
 import { HeaderAt, SqlitePages } from "../../platform/databases/sqlite-pages.ts";
 import { syncFile } from "../../platform/files/atomic-write.ts";
+import { FORMAT, migrate } from "../../storage/migrations/sqlite-store.ts";
 import { DAMAGED } from "./damage.ts";
 import { bytesOf, textOf } from "./rows.ts";
 import { matches, valueChecksum } from "./sqlite-checksums.ts";
 import { damagedAgent, intactAgent, SqliteReader } from "./sqlite-reader.ts";
-import { FORMAT, INCREMENTAL, migrate } from "./sqlite-schema.ts";
+import { INCREMENTAL } from "./sqlite-schema.ts";
 import { putAgents, putValue } from "./sqlite-writes.ts";
 
 /** What follows the agent's name in a key: a row's key, a body's revision, or {@link AGENT}. */

@@ -36,7 +36,7 @@ import { packageVersion } from "../../platform/version.ts";
 import { readCut, writeCut } from "../../storage/freeze/cut-file.ts";
 import { countStates } from "../../storage/freeze/cut-states.ts";
 import { copyLog } from "../../supervisors/conflicts/store/log-copier.ts";
-import { withoutOperations } from "./dropped-operations.ts";
+import { withoutOperations } from "./without-operations.ts";
 
 /** The name of the snapshot in a backup. */
 export const STATE = "state.mesh";

@@ -21,7 +21,7 @@ import { moveEntries } from "../../storage/tree-move/move-entries.ts";
 import { describeChanges, type MovedCut, refusedMove } from "../../storage/tree-move/moved-cut.ts";
 import { hasKeys } from "../../trust/keys/key-files.ts";
 import { writeBackup } from "../backups/backup-files.ts";
-import { withoutOperations } from "../backups/dropped-operations.ts";
+import { withoutOperations } from "../backups/without-operations.ts";
 import type { Settings } from "../config/options.ts";
 import { isOfNodes, openLocalStore } from "../data/agent-store.ts";
 import { moveSnapshot, snapshotToMove } from "./move-snapshot.ts";

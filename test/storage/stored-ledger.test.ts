@@ -1,7 +1,7 @@
 // Stored accounts pay each other in virtual time, through crashes, stops, backups and changes of the tree.
 // `SEEDS=2000 npx vitest run stored-ledger.test` tries more seeds, and `SEEDS=1 SEED=77 TRACE=1` prints the steps of one.
 import { expect, test } from "vitest";
-import { withoutOperations } from "../../runtime/backups/dropped-operations.ts";
+import { withoutOperations } from "../../runtime/backups/without-operations.ts";
 import { readTestOptions } from "../../testing/options.ts";
 import { TestRun } from "../../testing/test-run.ts";
 import * as agent from "../agents/ledger-agents.mjs";

@@ -1,7 +1,7 @@
 // Random operations in a simulated mesh of one node, amid everything that can happen while they wait. The ledger judges.
 import type { Cut } from "../../api/mesh/cut.ts";
 import { conflict, defineAgent, ready } from "../../dist/index.js";
-import { withoutOperations } from "../../dist/runtime/backups/dropped-operations.js";
+import { withoutOperations } from "../../dist/runtime/backups/without-operations.js";
 import { readTestOptions } from "../../dist/testing/options.js";
 import { SeededRandom } from "../../dist/testing/simulator/random.js";
 import { TestRun } from "../../dist/testing/test-run.js";

@@ -1,4 +1,5 @@
 /** Puts a backup into a data directory, for the next start to load: see `storage/pending-restore.ts`. */
+
 import { chmod, copyFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Backup } from "../../../api/mesh/backup-api.ts";
@@ -8,12 +9,10 @@ import { closeChunks } from "../../../platform/files/file-chunks.ts";
 import { makeFolder } from "../../../platform/files/make-directory.ts";
 import { STATE, verifyBackup } from "../../../runtime/backups/backup-files.ts";
 import { writeBackupRecord } from "../../../runtime/backups/backup-record.ts";
-import {
-  type DroppedOperation,
-  operationsOf,
-  withoutOperations,
-} from "../../../runtime/backups/dropped-operations.ts";
+import { withoutOperations } from "../../../runtime/backups/without-operations.ts";
 import { frozenFile, readCut, writeCut } from "../../../storage/freeze/cut-file.ts";
+import type { DroppedOperation } from "../../../storage/migrations/backup-operations.ts";
+import { operationsOf } from "../../../storage/migrations/backup-operations.ts";
 import { markPendingRestore } from "../../../storage/pending-restore.ts";
 import { adoptLog } from "../../../supervisors/conflicts/store/sqlite-log.ts";
 import type { KeyEnvironment } from "../../../trust/keys/key-files.ts";

@@ -1,24 +1,16 @@
-/** A backup has no operations, because a restore would run them at a time that no operator has chosen. */
+/** Backups whose snapshots still have operations. A restore drops them, and lists them for the operator. */
 
 import { type OperationFacts, operationIdOf } from "../../actors/sending/shared-payloads.ts";
 import type { Verb } from "../../api/actor/message.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 
-/** An operation that waited or ran when a backup of version 0.9.0 or earlier was taken. */
+/** An operation that waited or ran when the backup was taken. */
 export interface DroppedOperation {
   readonly id: string;
   readonly verb: Verb;
   /** Its T, ms since the epoch; null if it had none. */
   readonly arrivalMs: number | null;
-}
-
-/** A mesh snapshot without its operations. Their sectors' parts count as handled. */
-export function withoutOperations({ agenda: _, ...cut }: Cut): Cut {
-  const { counts, operations } = cut;
-  const handled = counts.handled + operations.length;
-  const inFlight = counts.inFlight - operations.length;
-  return { ...cut, operations: [], gathers: [], counts: { ...counts, handled, inFlight } };
 }
 
 /** The operations of a mesh snapshot. */

@@ -6,6 +6,8 @@ import { isDeepStrictEqual } from "node:util";
 import { applyEdits, EditType } from "../../../api/protocol/edits.ts";
 import type { StatePath } from "../../state/state-outline.ts";
 import { isObject } from "../../state/state-tree.ts";
+import { changedError, nameOf, pathOf, placeIn } from "../changes/state-changes.ts";
+import type { TimedChange } from "../changes/stored-changes.ts";
 import type { Entry } from "../stored/records.ts";
 import {
   type Delta,
@@ -14,9 +16,7 @@ import {
   type FormerWrite,
   lastResultOf,
   ownChangesOf,
-} from "./former-changes.ts";
-import { changedError, nameOf, pathOf, placeIn } from "./state-changes.ts";
-import type { TimedChange } from "./stored-changes.ts";
+} from "./run-1-changes.ts";
 
 /** What this file needs of a `Run`. */
 interface OverlappingRun extends FormerRun {
