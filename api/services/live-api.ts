@@ -41,6 +41,10 @@ export interface Live {
   readonly endedCount: number;
   /** The load of each cluster or sector, vacant ones included, in address order. */
   loads(level: GroupLevel): readonly GroupLoad[];
+  /** The load of each role in each group, in the tree's order; empty without a tree. */
+  roleLoads(): readonly RoleLoad[];
+  /** What has become of each schedule's occurrences, in the order of `schedules`. */
+  scheduleCounts(): readonly ScheduleCounts[];
   /** For each of the ascending `boundsMs`, how many arrivals since the start were less than that from T. */
   arrivalErrorsBelow(boundsMs: readonly number[]): ArrivalErrorCounts;
 }
@@ -74,6 +78,26 @@ export interface GroupLoad {
   readonly meanImpedance: number;
   /** Mean of latency, queued work and processing over measured agents that are up, in ms; null without any. */
   readonly meanDelayMs: number | null;
+}
+
+/** The total load of a role's agents in one group. With several nodes, it covers those that run on this node. */
+export interface RoleLoad {
+  readonly group: string;
+  readonly role: string;
+  readonly agents: number;
+  readonly active: number;
+  /** Messages that wait in mailboxes. */
+  readonly messages: number;
+  /** Restarts in this process, including those of spawned children. */
+  readonly restarts: number;
+}
+
+/** The occurrences of a schedule that have ended in this process, without the cancelled ones. */
+export interface ScheduleCounts {
+  readonly schedule: string;
+  readonly ended: number;
+  /** Those that have missed their quorum, or have failed. */
+  readonly missed: number;
 }
 
 /** An operation's agents, counted by status. */

@@ -1,4 +1,4 @@
-/** Prometheus metrics of a mesh. The finest labels are the sector, the action and the service, so cardinality does not grow with the agents. */
+/** Prometheus metrics of a mesh. The finest labels are the sector or role, the action and the service, so cardinality does not grow with the agents. */
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { NodesStatus } from "../../api/mesh/node-api.ts";
@@ -13,6 +13,7 @@ import { actionMetrics } from "./action-metrics.ts";
 import { type KindTable, kindsOf } from "./kind-counts.ts";
 import { type Families, familiesText, histogramText, labelled } from "./metrics-text.ts";
 import { type StatusDocument, statusDocument } from "./status.ts";
+import { roleFamilies, scheduleFamilies } from "./tree-metrics.ts";
 
 /** Per-sector metrics are omitted for a mesh with more sectors than this. */
 export const MAX_SECTORS = 1_000;
@@ -44,6 +45,8 @@ export function metricsOf(mesh: Mesh, kinds: KindTable = {}): string {
     ...serviceFamilies(mesh),
     ...workerFamilies(workers),
     ...sectorFamilies(mesh),
+    ...roleFamilies(mesh.live),
+    ...scheduleFamilies(mesh.live),
     ...kpiFamilies(mesh),
     mesh_backup_age_seconds: [
       "Age of the last backup, on any node.",
@@ -228,7 +231,8 @@ function sectorFamilies(mesh: Mesh): Families {
     mesh_mailbox_messages: ["Messages waiting.", sum("messages")],
     mesh_mailbox_bytes: ["Bytes waiting.", sum("bytes")],
   };
-  if (queues.length > MAX_SECTORS) return totals;
+  // A sector of a tree is only a place, whose agents change with the tree.
+  if (queues.length > MAX_SECTORS || mesh.topology.tree !== undefined) return totals;
   const sectors = mesh.sectors();
   return {
     ...totals,

@@ -1,5 +1,6 @@
 import { fromUser } from "../../actors/cell/resolve.ts";
 import { groupLoads } from "../../actors/inspection/group-loads.ts";
+import { roleLoads } from "../../actors/inspection/role-loads.ts";
 import { operationIdOf } from "../../actors/sending/shared-payloads.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
 import type { Clock } from "../../api/actor/ports.ts";
@@ -40,6 +41,7 @@ import type { ScatterGather } from "../orchestrator/scatter-gather.ts";
 import { answersOf, isWaiting, nearestFirst, targetMsOf } from "../orchestrator/waiting.ts";
 import { LatestOperations } from "./latest-operations.ts";
 import { momentsOf } from "./operation-timings.ts";
+import type { ScheduleTally } from "./schedule-tally.ts";
 import type { WaitingRecords } from "./waiting-records.ts";
 
 /** Running operations that are listed at once. */
@@ -67,6 +69,7 @@ export function liveMesh(
   scores: KpiRecorder,
   clock: Clock,
   records: WaitingRecords,
+  schedules: ScheduleTally,
 ): Live {
   const { registry, topology } = view;
   const recent: EndedOperation[] = [];
@@ -264,6 +267,8 @@ export function liveMesh(
 
     endedOperations: () => [...recent],
     loads: groupLoads(view, clock),
+    roleLoads: () => roleLoads(view),
+    scheduleCounts: () => schedules.list(),
     arrivalErrorsBelow: (boundsMs) => scores.arrivalErrorsBelow(boundsMs),
   };
 }

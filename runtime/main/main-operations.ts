@@ -10,6 +10,7 @@ import { liveMesh } from "../../operations/history/live.ts";
 import { operationHistory } from "../../operations/history/operation-history.ts";
 import { operationSpans } from "../../operations/history/operation-spans.ts";
 import { PastOperations } from "../../operations/history/past-operations.ts";
+import { ScheduleTally } from "../../operations/history/schedule-tally.ts";
 import { waitingRecords } from "../../operations/history/waiting-records.ts";
 import { followWallClock } from "../../operations/orchestrator/dated-operations.ts";
 import { missedQuorumOf } from "../../operations/orchestrator/ended.ts";
@@ -95,7 +96,10 @@ export class MainOperations {
     listeners.on("circuit", (event) => this.scores.circuitChanged(clock.nowMs(), event));
     listeners.on("workerBack", ({ afterMs }) => this.scores.recovered(clock.nowMs(), afterMs));
     const records = waitingRecords(() => this.agenda.line, selector);
-    this.live = liveMesh(view, gathers, this.scores, clock, records);
+    const schedules = readSchedules(outside.schedules, wallNowMs(clock));
+    const tally = new ScheduleTally(schedules.map(({ name }) => name));
+    listeners.on("operationEnded", (event) => tally.add(event));
+    this.live = liveMesh(view, gathers, this.scores, clock, records, tally);
     const operation = operationHistory(view, gathers, clock);
     // Watches after `live`, because it reads each operation's result from there.
     this.past = new PastOperations(
@@ -159,7 +163,6 @@ export class MainOperations {
     };
     const orchestrator = new Orchestrator(orchestratorPorts);
     this.orchestrator = orchestrator;
-    const schedules = readSchedules(outside.schedules, wallNowMs(clock));
     const agenda = new Agenda({
       ...orchestratorPorts,
       orchestrator,

@@ -1,5 +1,6 @@
 // Commands and plain words take the names of a tree.
 import { expect, test } from "vitest";
+import { meshMetrics } from "../../dist/index.js";
 import { commandLine, newDirectory, openMesh } from "../support/embedded.ts";
 import { agentModule, until } from "../support/mesh.ts";
 import { Person } from "../support/person.ts";
@@ -46,6 +47,12 @@ test("each name shows its own agents' trouble, and no other", async () => {
   expect(await page("heal north --dry-run")).toContain("north is HEALTHY");
   for (const line of ["conflicts --agent line", "freeze line --dry-run", "kill line --dry-run"])
     expect(await run(line)).toEqual({ code: 1, text: expect.stringContaining("line-1/printer") });
+});
+
+test("the metrics have groups and roles instead of sectors", async () => {
+  const text = await meshMetrics((await town()).mesh);
+  expect(text).toContain('mesh_role_active_agents{group="cab07",role="till"} 1');
+  expect(text).not.toContain("sector-");
 });
 
 test("incident heals the agents of its name, and reports freezes and breakers", async () => {

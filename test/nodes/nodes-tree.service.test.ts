@@ -40,6 +40,9 @@ test("names, tasks and later answers cross nodes, and a node with another tree i
   expect(await emitted).toEqual({ agent: far, name: "sum", value: 1 });
   expect(new Set(await call(other, "office/reader", { tasks: 40 })).size).toBe(2);
   expect((await near.inspect(far)).address).toBe(far);
+  // A scraper sums the nodes' metrics.
+  const [ofNear, ofOther] = meshes.map(({ live }) => live.roleLoads()[0].agents);
+  expect([ofNear, ofOther]).toEqual([4, 4]);
 
   const swapped = { ...tree, line: { clusters: 4, agents: { crunch: 1, meter: 2 } } };
   await expect(start("c", swapped)).rejects.toThrow("tree");

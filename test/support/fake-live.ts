@@ -77,6 +77,14 @@ export class FakeLive implements Live {
     }));
   }
 
+  roleLoads(): ReturnType<Live["roleLoads"]> {
+    return [];
+  }
+
+  scheduleCounts(): ReturnType<Live["scheduleCounts"]> {
+    return [];
+  }
+
   arrivalErrorsBelow(boundsMs: readonly number[]): ReturnType<Live["arrivalErrorsBelow"]> {
     return {
       count: this.arrivalErrorsMs.length,

@@ -1,0 +1,27 @@
+import { MeshError } from "../../api/actor/errors.ts";
+import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
+import type { ScheduleCounts } from "../../api/services/live-api.ts";
+
+/** Counts how the occurrences of the declared schedules end. */
+export class ScheduleTally {
+  readonly #counts: Map<string, ScheduleCounts>;
+
+  constructor(schedules: readonly string[]) {
+    this.#counts = new Map(
+      schedules.map((schedule) => [schedule, { schedule, ended: 0, missed: 0 }]),
+    );
+  }
+
+  /** Ignores a cancelled occurrence, and an operation that is no occurrence. */
+  add({ schedule, result, error }: MeshEvents["operationEnded"]): void {
+    const counts = schedule === undefined ? undefined : this.#counts.get(schedule);
+    if (counts === undefined || (error instanceof MeshError && error.code === "MESH_CANCELLED"))
+      return;
+    const missed = counts.missed + (result?.quorum.achieved ? 0 : 1);
+    this.#counts.set(counts.schedule, { ...counts, ended: counts.ended + 1, missed });
+  }
+
+  list(): ScheduleCounts[] {
+    return [...this.#counts.values()];
+  }
+}
