@@ -113,7 +113,7 @@ export class Activation {
   /** The transaction of its latest scheduled call or run. */
   scheduledRun: { readonly isOver: boolean } | undefined = undefined;
   awaiting: Awaiting | undefined = undefined;
-  /** False if the agent is known to have no stored steps in the format of release 0.2.0. */
+  /** False if the agent is known to have no rows in the table `#steps`. */
   mayHaveSteps = true;
   #local: Record<string, unknown> | undefined = undefined;
   #firstFields: readonly FirstField[] | undefined = undefined;

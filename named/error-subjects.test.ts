@@ -22,7 +22,7 @@ describe.each([
     expect(matches(errorAbout(code, { agent, action: "other" }, oldText))).toBe(false);
   });
 
-  test("of release 0.5.0 is recognized by its text", () => {
+  test("without the fields is recognized by its text", () => {
     expect(matches(new MeshError(code, oldText))).toBe(true);
     expect(matches(new MeshError(code, oldText.replace(agent, "room:b")))).toBe(false);
   });

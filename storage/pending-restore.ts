@@ -29,7 +29,7 @@ export function markPendingRestore(dataDir: string, snapshot: string): void {
 
 /** The path of the restored snapshot that no start has loaded yet; undefined if there is none. */
 export function pendingSnapshot(dataDir: string): string | undefined {
-  // Releases up to 0.4.0 leave the file when they start, and their journal is then newer than the snapshot.
+  // A start may have left the file behind, and its journal is then newer than the snapshot.
   const isPending = existsSync(join(dataDir, PENDING)) && !hasJournal(dataDir);
   const marker = join(dataDir, isPending ? PENDING : LOADING);
   const name = existsSync(marker) ? readIfPresent(marker) : undefined;

@@ -321,7 +321,7 @@ describe("a turn whose durable sends overflow", () => {
   });
 });
 
-test("a send with inline keys is recognized as one that release 0.4.0 encoded with shapes", () => {
+test("a send with inline keys is recognized as one that was encoded with shapes", () => {
   const shapes = new ShapeTable(new SharedArrayBuffer(shapesBytes(1)), 0);
   const thread = { codec: new PayloadCodec(shapes), view: { shapes, topology: { named: 1 } } };
   const deduplicator = new SendDeduplicator(thread, {});

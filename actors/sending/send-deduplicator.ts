@@ -53,8 +53,8 @@ export class SendDeduplicator {
   }
 
   /**
-   * Like {@link repeats}, for a turn that a release up to 0.4.0 began. In a mesh with named agents, that encoded the
-   * prepared message with shapes.
+   * Like {@link repeats}, for a stored turn whose digests are those of messages encoded with shapes, instead of inline
+   * keys. Only meshes with named agents have stored such digests.
    */
   repeatsWithShapes(turn: TurnSends, header: Digested, length: number): boolean {
     const { codec, view } = this.#thread;

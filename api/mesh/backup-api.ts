@@ -13,16 +13,16 @@ export interface BackupManifest {
   readonly version: 1;
   /** When the snapshot was taken, ms since the epoch. */
   readonly takenMs: number;
-  /** One more than that of the backups already in its directory. It orders them, whatever the clock showed. Absent up to 0.7.0. */
+  /** One more than that of the backups already in its directory. It orders them, whatever the clock showed. Not every manifest has it. */
   readonly counter?: number;
   /** Version of the package that made it. */
   readonly madeBy: string;
   /** Agents of the fixed topology, and their saved states. */
   readonly agents: number;
   readonly snapshots: number;
-  /** The number of named agents by kind. Absent without kinds, and in the manifests of earlier releases. */
+  /** The number of named agents by kind. Absent without kinds, and not every manifest has it. */
   readonly named?: Readonly<Record<string, number>>;
-  /** With several nodes: the sectors that each contributed, from 0. Absent in the manifests of earlier releases. */
+  /** With several nodes: the sectors that each contributed, from 0. Not every manifest has it. */
   readonly sectorsByNode?: SectorsByNode;
   readonly messages: number;
   /** Entries in the conflict log; null if there was no log. */

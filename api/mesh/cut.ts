@@ -56,7 +56,7 @@ export interface Cut {
   readonly stored?: readonly Uint8Array[];
   /** Accepted, unfinished messages, in delivery order for each target. */
   readonly messages: readonly CutMessage[];
-  /** Durable messages that became dead letters, oldest first; absent in a mesh snapshot of 0.1.0. */
+  /** Durable messages that became dead letters, oldest first; none if absent. */
   readonly deadLetters?: readonly CutDeadLetter[];
   /** The agents' timers, children, watches and open sends, in creation order; a child comes after its parent. */
   readonly belongings: readonly ActorResource[];

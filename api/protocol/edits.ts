@@ -64,7 +64,7 @@ export function applyEdits(
   return root.get(0);
 }
 
-/** The edits that lead to `next`, for a reader of release 0.3.0: each APPEND becomes a SET of the whole text. */
+/** The edits that lead to `next`, for a client without `readsAppends`: each APPEND becomes a SET of the whole text. */
 export function withoutAppends(edits: readonly Edit[], next: unknown): readonly Edit[] {
   if (!edits.some(([type]) => type === EditType.APPEND)) return edits;
   return edits.map((edit) => {

@@ -4,8 +4,8 @@
  *   operators/operators.json     { version, isCopy?, operators }
  *   operators/break-glass.json   { version, isCopy?, salt, nonce, encrypted secret + tag, time step of the last code }
  *
- * `isCopy` marks a copy of what the nodes share. A single node and version 0.4.0 read such a file like any other, and
- * drop the mark when they change it.
+ * `isCopy` marks a copy of what the nodes share. A single node reads such a file like any other, and drops the mark
+ * when it changes the file.
  */
 import { rmSync } from "node:fs";
 import { join } from "node:path";

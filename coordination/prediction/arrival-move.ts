@@ -11,7 +11,7 @@ export interface ArrivalShare {
 /**
  * Fills a fresh predictor for the agents `from` to `to` from saved states that partitioned the agents differently.
  * Class state is copied from the share that contains the first agent. Cluster state, which matters only for unmeasured
- * agents, is relearned. A share of 0.1.0 is upgraded, and one of any other length is skipped.
+ * agents, is relearned. A share in the first format is upgraded, and one of any other length is skipped.
  */
 export function moveArrivals(
   shares: readonly ArrivalShare[],

@@ -1,5 +1,5 @@
 /**
- * Reads the arrival predictor's state as 0.1.0 stored it. Each agent keeps its number of samples, its lead times and
+ * Reads the arrival predictor's state in its first format. Each agent keeps its number of samples, its lead times and
  * the cost of its load, and each class what it knows of first messages and of load. The rest is learned again.
  *
  * ```

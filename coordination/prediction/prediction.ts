@@ -68,7 +68,7 @@ export interface PredictorOptions {
   /** Default "arrival". */
   readonly kind?: PredictorKind;
   /**
-   * The state, {@link predictorBytes} long; zeroed for a fresh predictor. One saved by 0.1.0 is upgraded in place.
+   * The state, {@link predictorBytes} long; zeroed for a fresh predictor. One in the first format is upgraded in place.
    * Default: a new private buffer.
    */
   readonly buffer?: ArrayBufferLike;

@@ -4,7 +4,7 @@
  *
  *     ref = 2³² + tag × 2²⁵ + (row − spawnBase)
  *
- * Tag 0 is the bare row: the ref of every other actor, and of a child stored by 0.1.0. In a changed tree, a table
+ * Tag 0 is the bare row: the ref of every other actor, and of a child that was stored without a tag. In a changed tree, a table
  * translates those: see `tree-refs.ts`.
  */
 

@@ -10,8 +10,7 @@ import type { KindOutline } from "../../api/named/named-agents.ts";
 const RUNTIME = "#runtime";
 /**
  * Raise this whenever a release stores something for named agents that the previous release cannot continue in the
- * same way. Releases up to 0.3.0 publish no such number. 2 adds records with the results of clients' calls, and 3
- * those with deleted fields.
+ * same way. 2 adds records with the results of clients' calls, and 3 those with deleted fields.
  */
 const RUNTIME_FORMAT = 3;
 

@@ -170,7 +170,7 @@ export function onceByKey(
       idempotencyKey as string,
     );
     if (first !== undefined) {
-      // Also accept the hash of release 0.2.0, which did not sort the fields of the arguments.
+      // Also accept a stored hash of the arguments with unsorted fields.
       const isSame =
         isRunCall ||
         first.digest === digest ||

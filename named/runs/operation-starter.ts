@@ -110,8 +110,8 @@ export class OperationStarter {
   }
 
   /**
-   * Derives an operation's id. The ids must equal those of release 0.2.0, because workflows that it left unfinished
-   * depend on them.
+   * Derives an operation's id. Never change how, because stored runs and the rows of `#steps` depend on
+   * these ids.
    */
   #idOf({ type, name, request }: Entry, { id, depth }: RunHistory): string | undefined {
     const isStep = type === "step";

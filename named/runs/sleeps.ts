@@ -40,7 +40,7 @@ export function sleeping(run: Run, given: number | Date): Operation {
       entry.dueMs = nowMs + delayMs;
       return idleFor(run, wait, delayMs);
     }
-    // Release 0.3.0 stored only the sleep's start, without `dueMs`. The inner `max` keeps a clock that was set back
+    // A stored sleep may have only its start, without `dueMs`. The inner `max` keeps a clock that was set back
     // from lengthening the sleep.
     const dueMs = entry.dueMs ?? entry.startedMs + delayMs;
     return idleFor(run, wait, Math.max(0, dueMs - Math.max(nowMs, entry.startedMs)));

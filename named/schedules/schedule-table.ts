@@ -15,7 +15,7 @@ const LONGEST_RETRY_MS = 3_600_000;
  */
 export const OFFSET_TOLERANCE_MS = 5;
 
-/** One scheduled call. Entries stored by earlier releases have none of the optional fields. */
+/** One scheduled call. A stored entry may lack all optional fields. */
 export interface ScheduleEntry {
   readonly id: number;
   readonly action: string;

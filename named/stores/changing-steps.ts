@@ -1,4 +1,4 @@
-/** Finds the steps in stored runs that have changed their transaction, in the rows of releases up to 0.10.0. */
+/** Finds the steps in stored runs that have changed their transaction, in the rows of format 1. */
 import { StateCodec } from "../state/state-codec.ts";
 import { decodeKey, encodeScalar } from "./ordered-keys.ts";
 import type { RowWrite } from "./row-writes.ts";

@@ -29,10 +29,10 @@ export interface StoreContents {
   /** Stored agents and rows, damaged ones included. */
   readonly agents: number;
   readonly rows: number;
-  /** Values that have no checksum yet, because a release up to 0.4.0 wrote them. */
+  /** Values that have no checksum yet, because they were written in format 1 or 2. */
   readonly unchecked: number;
   readonly damaged: readonly DamagedAgent[];
-  /** At most 1,000 steps of unfinished runs that have changed their transaction under a release up to 0.10.0. */
+  /** At most 1,000 steps of unfinished runs of format 1 that have changed their transaction. */
   readonly changingSteps: readonly ChangingStep[];
 }
 

@@ -29,7 +29,7 @@ export function valueChecksum(
   return add(value, add(name, ofKey)) | 0;
 }
 
-/** Whether a stored checksum is the expected one. What releases up to 0.4.0 wrote has none, and passes. */
+/** Whether a stored checksum is the expected one. A value written in format 1 or 2 has none, and passes. */
 export function matches(stored: unknown, expected: number): boolean {
   return stored === expected || stored === null;
 }

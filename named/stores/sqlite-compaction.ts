@@ -214,7 +214,7 @@ export class SqliteCompaction implements Disposable {
   }
 }
 
-/** Releases up to 0.4.0 left a commit's rows in its body after they had saved them as rows. */
+/** A stored body may still have its commit's rows, although they are saved as rows too. */
 function trimmed(agent: StoredAgent | undefined, revision: number, body: Uint8Array): Uint8Array {
   const head = agent?.revision === revision ? agent.record : undefined;
   if (!head || !isKnownFormat(head) || !readHead(head).isBodyInStore || isDamaged(body))

@@ -438,7 +438,7 @@ export class SqliteAgents {
   }
 
   /**
-   * Rewrites a file from an earlier release if at least half of it is free. Such a file can shrink only after one
+   * Rewrites a file without incremental vacuum if at least half of it is free. Such a file can shrink only after one
    * rewrite.
    */
   #convertIfMostlyFree(): void {

@@ -20,7 +20,7 @@ function updateFrame(id: number, edits: readonly Edit[]): string {
   return known.frame;
 }
 
-/** Edits without APPEND, so that older clients also share one frame. */
+/** Edits without APPEND, so that the clients without `readsAppends` also share one frame. */
 const older = new WeakMap<readonly Edit[], readonly Edit[]>();
 
 function olderEdits(edits: readonly Edit[], { value }: WatchedResult): readonly Edit[] {
@@ -33,7 +33,7 @@ function olderEdits(edits: readonly Edit[], { value }: WatchedResult): readonly 
 export class ServedWatch implements WatchListener {
   readonly id: number;
   readonly agent: string;
-  /** The client can apply APPEND edits, which one of release 0.3.0 cannot. */
+  /** The client has said that it can apply APPEND edits. */
   readsAppends = false;
   readonly #owner: WebSession;
   readonly #explain: (error: unknown) => ClientError;

@@ -15,8 +15,8 @@ export interface Schema {
   /** In order. Never edit a released migration; add a new one instead. */
   readonly migrations: readonly string[];
   /**
-   * Migrations from this version on only add things. They are recorded under a negative number, which version 0.1.0
-   * overlooks, so that its nodes can still start during an upgrade and after a rollback.
+   * Migrations from this version on only add things. Existing databases have recorded them under a
+   * negative number.
    */
   readonly additiveFrom?: number;
   /** The file in `deploy/` that has it as SQL. */

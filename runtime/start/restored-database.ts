@@ -37,7 +37,7 @@ export interface MarkedStart {
 export async function followDatabase(start: MarkedStart): Promise<void> {
   const { plan, mesh, dataDir, dataWaitMs, beginsAgain, signal } = start;
   const hasMark = existsSync(markPathOf(dataDir));
-  // Releases up to 0.5.0 wrote no mark.
+  // A node's directory may lack the mark.
   const hasMeshId = existsSync(join(dataDir, JOURNAL_DIRECTORY, ID_FILE));
   if (!hasMark && !(start.hasAgents && hasMeshId)) return;
   // An earlier process may still be writing the mark.

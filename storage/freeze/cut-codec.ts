@@ -84,7 +84,7 @@ const PayloadForm = { NOTHING: 0, NUMBER: 1, BYTES: 2 } as const;
 
 /** The JSON in section `about`: everything except the large lists. */
 type About = Omit<Cut, SectionName | "deadLetters"> & {
-  /** Here and not in a section, so that the layout stays that of 0.1.0. */
+  /** Here and not in a section, so that the list of sections stays that of the first format. */
   readonly deadLetters?: readonly WrittenLetter[];
   readonly registry: { readonly rows: number; readonly columns: readonly [string, number][] };
   readonly arrivals: {

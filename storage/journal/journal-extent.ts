@@ -117,7 +117,7 @@ export class ExtentFile {
   ): void {
     const directory = this.#directory;
     if (recorded === undefined) {
-      // Without a record (0.1.0 wrote none), only a journal with no readable header is known to be damaged.
+      // Without a record, only a journal with no readable header is known to be damaged.
       if (read.segments.length === 0 && read.headerless !== undefined)
         throw new JournalLossError(
           directory,

@@ -112,7 +112,7 @@ test("a stored ref reaches no other child after a restart of the worker or the p
   await call(mesh, 2, { do: "spawn" });
   for (const parent of [PARENT, NEIGHBOUR])
     expect(await call(mesh, parent, { do: "ask" })).toBe(UNDELIVERABLE);
-  // What 0.1.0 stored as a ref is the bare row.
+  // A stored ref without a tag is the bare row.
   expect(await call(mesh, PARENT, { do: "ask", ref: mesh.topology.spawnBase })).toBe(UNDELIVERABLE);
 });
 

@@ -17,7 +17,7 @@ afterAll(() => mesh.stop());
 
 test.each([
   ["a client that asks for it gets growing text as the added part", [null, true], true],
-  ["a client of release 0.3.0 gets the whole text", [{}], false],
+  ["a client without readsAppends gets the whole text", [{}], false],
 ])("%s", async (key, more, getsAppends) => {
   const { url } = await serve(mesh);
   const socket = new WebSocket(url);

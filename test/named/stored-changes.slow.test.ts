@@ -1,4 +1,4 @@
-// Stored runs with the changes of tools, and of the steps of releases up to 0.10.0.
+// Stored runs with the changes of tools, and of the steps in runs of format 1.
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { copyOfData, fixturePath } from "../support/fixtures.ts";

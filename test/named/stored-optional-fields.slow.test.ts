@@ -1,4 +1,4 @@
-// Stored fields that releases up to 0.4.0 did not write.
+// Stored fields that a record may lack.
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { expect, onTestFinished, test } from "vitest";

@@ -1,4 +1,4 @@
-// Stored fields of runs that releases up to 0.5.0 did not write.
+// Stored fields with which a run checks for mistakes.
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { copyOfData, fixturePath } from "../support/fixtures.ts";

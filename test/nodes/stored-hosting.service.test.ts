@@ -62,7 +62,7 @@ test("opens a database with a generated secret, a join token and a dead letter t
   await expectEverything(mesh);
 });
 
-test("opens the database of release 0.4.0, which ran with NATS, with another maxActive", async () => {
+test("opens the stored database of nodes that ran with NATS, with another maxActive", async () => {
   const nodes = { secret: "s".repeat(32) };
   // That release does not list its nodes' inboxes in the database, so only a node of the same name finds the question.
   const store = { node: "only" };

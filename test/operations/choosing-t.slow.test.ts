@@ -202,7 +202,7 @@ test("stored estimates that include a worker's queue recover within three cascad
   const { mesh, work, cascades } = await fleet();
   const { predictor } = openPredictor(mesh.plan, mesh.threads.dispatcherOf(1).view, 1);
   const random = new SeededRandom(SEED, "queue");
-  // What 0.7.0 learned of turns of 0.1 ms.
+  // A stored state that has learned of turns of 0.1 ms.
   for (let round = 0; round < 24; round++) {
     for (let agent = 0; agent < AGENTS; agent++) {
       const delayMs = random.between(0.1, 2000);

@@ -42,7 +42,7 @@ async function runAt(
   return JSON.parse((await run).stdout);
 }
 
-test("operations that version 0.10.0 stored while they waited act once, or can be cancelled", async () => {
+test("operations that were journaled while they waited act once, or can be cancelled", async () => {
   const options = `dataDir: ${JSON.stringify(copyOfData("waiting-plan"))}`;
   const before = `const listed = ids();
     await mesh.operations.cancel("dim");

@@ -19,7 +19,7 @@ const newDirectory = () => join(temporaryDirectory(), "data");
 const restore = (from, to) =>
   execFileSync(process.execPath, [CLI, "restore", from, "--data", to], { encoding: "utf8" });
 
-test("an operation of version 0.9.0 resumes, and can be cancelled", async () => {
+test("an operation in the first format of the record resumes, and can be cancelled", async () => {
   const dataDir = copyOfData("waiting-operation");
   {
     await using mesh = await start(dataDir);

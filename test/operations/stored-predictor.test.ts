@@ -1,4 +1,4 @@
-// The predictor's state as 0.1.0 stored it, in a user's buffer, a frozen file or a named agent's profile.
+// The predictor's state in its first format, in a user's buffer, a frozen file or a named agent's profile.
 import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";

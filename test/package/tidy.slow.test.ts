@@ -400,6 +400,22 @@ describe("files", () => {
     );
   });
 
+  test("only the changelog names a release", () => {
+    // Not a part of an address, a path or a package's name, and not a string that is only a version.
+    const release = /(?<![\w.@^~=/"-])0\.[1-9]\d*\.[0x](?!\.?\w)/g;
+    assertNone(
+      paths
+        .filter((path) => /\.(ts|mts|js|mjs|md|py|html)$/.test(path) && path !== "CHANGELOG.md")
+        .flatMap((path) => {
+          const text = readFileSync(join(ROOT, path), "utf8");
+          return [...text.matchAll(release)].map(
+            ({ 0: name, index }) =>
+              `${path}:${lineAt(text, index)}: names ${name}; describe today's behavior, or name the stored format`,
+          );
+        }),
+    );
+  });
+
   test("every source file that a page or a comment names in backticks exists", () => {
     // A name may leave out leading directories. The changelog also names files of earlier releases.
     const exists = (name, from) =>

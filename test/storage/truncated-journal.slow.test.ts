@@ -77,7 +77,7 @@ test("fresh starts empty, and so does the start after it", async () => {
   expect(await balanceIn(dataDir)).toBe(0);
 });
 
-test("an empty journal is refused without a record of its extent too, as 0.1.0 leaves it", async () => {
+test("an empty journal is refused without a record of its extent too, which a directory may lack", async () => {
   const dataDir = copy();
   rmSync(join(dataDir, "extent.json"));
   rmSync(segment(dataDir, 2));

@@ -76,8 +76,6 @@ function renderKpis(kpis: Indicators, style: Style): string {
 }
 
 function renderPresent(kpis: Indicators, style: Style): string {
-  // Older meshes do not report `lastHour`.
-  if (kpis.lastHour === undefined) return kpiTable(kpis, style);
   const lastHour = kpiTable(kpis.lastHour as Indicators, style);
   const note = typeof kpis.uptimeMs === "number" ? lastHourNote(kpis.uptimeMs) : "";
   return `Since the start\n${kpiTable(kpis, style)}\n\nLast hour${note}\n${lastHour}`;

@@ -1,5 +1,5 @@
 /**
- * Reads the changes that releases 0.5.0 to 0.10.0 stored for steps, so that their runs continue. Nothing writes these
+ * Reads the changes that runs of format 1 have stored for steps, so that those runs continue. Nothing writes these
  * fields any more.
  */
 import { applyEdits, type Edit, EditType } from "../../../api/protocol/edits.ts";

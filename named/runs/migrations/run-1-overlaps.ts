@@ -1,5 +1,5 @@
 /**
- * A step that was interrupted under a release up to 0.10.0 runs again. But the stored changes of the steps that
+ * A step that was interrupted in a run of format 1 runs again. But the stored changes of the steps that
  * overlapped it may already include some of its own, as in a counter that they share. Those must count once.
  */
 import { isDeepStrictEqual } from "node:util";

@@ -1,5 +1,5 @@
 /**
- * Reads the step rows that release 0.2.0 wrote, so that a workflow which that release left unfinished can continue.
+ * Reads the rows of the table `#steps`, so that a workflow that has those instead of a history can continue.
  * Nothing writes such rows any more.
  */
 import { reviveError } from "../../../api/actor/error-details.ts";

@@ -25,7 +25,7 @@ export interface Mark {
   readonly id: string;
   /** The value that the counter has at least. */
   readonly count: number;
-  /** The value that the counter has at most, unless the disk is outdated. Only in the file; release 0.6.0 wrote none. */
+  /** The value that the counter has at most, unless the disk is outdated. Only in the file, which may lack it. */
   readonly sentCount?: number | undefined;
   /** The last entry that was appended since the counter was raised. */
   readonly entry?: MarkedEntry | undefined;

@@ -82,7 +82,7 @@ async function register(node: Application, database: MeshDatabase): Promise<Shar
 
   /**
    * Creates or migrates the schema for nodes, and returns whether it exists. If the database role may not create it,
-   * the mesh continues with JetStream, as it did in version 0.1.0.
+   * the mesh continues with JetStream.
    */
   async function hasSchema(): Promise<boolean> {
     const error = await migrateIfAllowed(database);
@@ -95,7 +95,7 @@ async function register(node: Application, database: MeshDatabase): Promise<Shar
     return false;
   }
 
-  /** Refuses to start if the database has agents of a mesh without a row, which version 0.1.0 did not write. */
+  /** Refuses to start if the database has agents of a mesh that never registered its row. */
   async function refuseUnregisteredAgents(): Promise<void> {
     if (!hasAgents || wanted !== undefined || files?.list().includes(SECTORS_FILE)) return;
     const [space] = await query(AGENTS_SQL.space);

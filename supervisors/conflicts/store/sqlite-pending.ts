@@ -1,6 +1,6 @@
 /**
  * Two tables that list what is pending in an SQLite conflict log, so that finding it does not read the log's history.
- * They are indexes: triggers derive them from the log, also when an older release appends to it.
+ * They are indexes: triggers derive them from the log.
  */
 
 import { type SqliteDatabase, transaction } from "../../../platform/databases/sqlite.ts";
@@ -40,7 +40,7 @@ const TABLES = `
   ${addOpenItems("c.item_id IS NOT NULL")};
 `;
 
-/** Whether a log has the tables. One that only older releases have written does not. */
+/** Whether a log has the tables. They are added when it is first opened for writing. */
 export function hasPendingTables(db: SqliteDatabase): boolean {
   return db.prepare("SELECT 1 FROM sqlite_master WHERE name = 'unresolved'").get() !== undefined;
 }
