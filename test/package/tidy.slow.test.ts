@@ -402,7 +402,7 @@ describe("files", () => {
 
   test("only the changelog names a release", () => {
     // Not a part of an address, a path or a package's name, and not a string that is only a version.
-    const release = /(?<![\w.@^~=/"-])0\.[1-9]\d*\.[0x](?!\.?\w)/g;
+    const release = /(?<![\w.@^~=/"-])0\.[1-9]\d*\.[0x](?!\.?[\w/])/g;
     assertNone(
       paths
         .filter((path) => /\.(ts|mts|js|mjs|md|py|html)$/.test(path) && path !== "CHANGELOG.md")
