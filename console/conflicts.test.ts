@@ -107,11 +107,15 @@ describe("with a running mesh", () => {
     assert.isFalse(failed);
     assert.match(out, /^resolved by anna at .*, HUMAN_REVIEW: mended\n {2}value: \{"a":1\}/);
     assert.isTrue((await run("conflicts", "resolve", ids[0], "--method", "reroute")).failed);
+    const kept = await run("conflicts", "resolve", ids[0], "--keep", "expected").catch(String);
+    assert.include(kept, "has no expected value");
     assert.match((await run("conflicts", "verify")).out, /is intact/);
   });
 
   test("quarantine lists, shows, exports and discards, each once", async () => {
     assert.match((await run("quarantine")).out, new RegExp(`${ids[1]} .* B`));
+    assert.match((await run("quarantine", "--limit", "1")).out, /the newest 1 of 3/);
+    assert.isTrue((await run("quarantine", "discard", "conflict-9", "--and-older")).failed);
     assert.match((await run("quarantine", "show", ids[1])).out, /value +"\\u001b\[2Jx+"/);
     const { out } = await run("quarantine", "release", ids[1], "--to", "caller");
     assert.equal(out, JSON.stringify(`\u001b[2J${LONG}`), "whole: it is held no more");
@@ -155,6 +159,8 @@ describe("with a running mesh", () => {
     ["conflicts", "list", "conflict-1"],
     ["conflicts", "list", "--by", "anna"],
     ["conflicts", "resolve", "conflict-1", "--method", "reroute", "--outcome", "x"],
+    ["conflicts", "resolve", "conflict-1", "--keep", "expected", "--value", "1"],
+    ["quarantine", "release", "conflict-1", "--and-older"],
     ["quarantine", "release"],
     ["quarantine", "list", "conflict-1"],
     ["quarantine", "discard", "conflict-1", "--to", "agent"],

@@ -92,6 +92,8 @@ export interface ResolveOptions {
 export interface Conflicts {
   /** Newest first; at most 100 by default. */
   list(filter?: ConflictFilter): Promise<readonly Conflict[]>;
+  /** How many conflicts match, whatever the filter's `limit`. */
+  total(filter?: ConflictFilter): Promise<number>;
   /** A conflict and its history; undefined for an unknown id. */
   get(conflictId: string): Promise<ConflictHistory | undefined>;
   /**

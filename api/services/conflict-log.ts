@@ -48,6 +48,14 @@ export interface Conflict {
   readonly elsewhere?: string;
 }
 
+/** The conflicts of one minute. */
+export interface ConflictMinute {
+  /** The middle of that minute, ms since the epoch. */
+  readonly atMs: number;
+  /** Includes those that a record only counts, in `alsoUnnamed`. */
+  readonly count: number;
+}
+
 /** Quarantined data. */
 export interface Held {
   readonly conflictId: string;
@@ -120,6 +128,10 @@ export interface ConflictLog {
   head(): Promise<ChainHead>;
   /** Newest first. */
   list(filter: ConflictFilter): Promise<readonly Conflict[]>;
+  /** How many conflicts match, whatever the filter's `limit`. */
+  total(filter: ConflictFilter): Promise<number>;
+  /** This node's conflicts from `sinceMs` on, in no order. A minute may have several entries. */
+  minutes(sinceMs: number): Promise<readonly ConflictMinute[]>;
   /** The conflict with this id, and its history. */
   get(conflictId: string): Promise<ConflictHistory | undefined>;
   /** Notes of inbox items, in order: of open items only, or of all. By default, those that this node wrote. */
@@ -159,6 +171,8 @@ export const LOG_VERBS: readonly (keyof ConflictLog)[] = Object.freeze([
   "append",
   "head",
   "list",
+  "total",
+  "minutes",
   "get",
   "inbox",
   "held",
@@ -219,6 +233,9 @@ export function historyOf(
   const state = resolution?.state ?? "open";
   return { record, state, ...(resolution && { resolution }), resolutions, quarantine };
 }
+
+/** The length of a {@link ConflictMinute}, ms. */
+export const MINUTE_MS = 60_000;
 
 /** Conflicts listed when no limit is given. */
 export const DEFAULT_LIMIT = 100;

@@ -1,5 +1,6 @@
 import type {
   Enrolment,
+  NearAlarm,
   Operator,
   OperatorAct,
   OperatorRule,
@@ -7,7 +8,7 @@ import type {
 } from "./trust-types.ts";
 
 export type { ActKind } from "./trust-types.ts";
-export type { Enrolment, Operator, OperatorAct, OperatorRule, OperatorSign };
+export type { Enrolment, NearAlarm, Operator, OperatorAct, OperatorRule, OperatorSign };
 
 /** The types of threat that the mesh detects. */
 export type ThreatKind =
@@ -91,6 +92,8 @@ export interface Threats {
    * the operator is suspended, for this action or an earlier one.
    */
   act(act: OperatorAct): void;
+  /** The limit that this action, or a few more like it, would exceed; undefined if none is near. Counts nothing. */
+  nearAlarm(act: OperatorAct): NearAlarm | undefined;
   /** Records an observation from the code that checks credentials. */
   sign(sign: OperatorSign): void;
   /** Registers where and when an operator usually works. RangeError if the hours are invalid. */

@@ -87,6 +87,15 @@ export interface OperatorAct {
   readonly takesBack?: boolean;
 }
 
+/** An alarm that an operator is about to raise, and that would freeze the mesh. */
+export interface NearAlarm {
+  readonly rule: OperatorRule;
+  /** How many such actions are still allowed. At 0, the next one raises the alarm. */
+  readonly left: number;
+  /** What the alarm would say, with the figures. */
+  readonly why: string;
+}
+
 /** An authentication event. */
 export interface OperatorSign {
   readonly who: Operator;

@@ -62,7 +62,7 @@ export const inspectCommand: MeshCommand = meshCommand({
   changes: false,
   run: async ({ mesh }, { address }): Promise<InspectionReport> => {
     const found = await mesh.inspect(/^\d+$/.test(address) ? Number(address) : address);
-    const frozen = found.kind === "agent" ? await freezesOf(mesh, found.address) : [];
+    const frozen = await freezesOf(mesh, found.address);
     return frozen.length === 0 ? found : { ...found, frozen };
   },
   render: renderInspection,

@@ -1,5 +1,6 @@
 import { UnknownActorError } from "../../api/actor/errors.ts";
 import type {
+  ConflictFilter,
   ConflictHistory,
   RecordedConflict,
   Verification,
@@ -31,11 +32,12 @@ import {
   textOption,
 } from "../command/parameters.ts";
 import { anything, chainHead, wholeNumber, words } from "../command/values.ts";
+import { deciderOf } from "../operator/role.ts";
 import { renderSilence, type Silence, silenceOf } from "../reports/silent-nodes.ts";
-import { ConsoleError } from "../terminal/exit.ts";
+import { ConsoleError, usageError } from "../terminal/exit.ts";
 import { formatDay, formatDuration, formatMoment, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
-import { type Fact, facts, tableOf } from "../terminal/table.ts";
+import { type Fact, facts, tableOf, withTotal } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
 const ACTIONS = ["list", "show", "resolve", "verify"] as const;
@@ -43,14 +45,22 @@ const ACTIONS = ["list", "show", "resolve", "verify"] as const;
 const TEN_YEARS_MS = 10 * 366 * 86_400_000;
 const MAX_SIGNERS = 1_000;
 
+const SIDES = ["expected", "received"] as const;
+
+/** The newest conflicts that match, and the number of all that do. */
+interface Listed {
+  readonly conflicts: readonly RecordedConflict[];
+  readonly total: number;
+}
+
 type Outcome =
-  | ({ readonly conflicts: readonly RecordedConflict[] } & Silence)
+  | (Listed & Silence)
   | { readonly conflict: ConflictHistory }
   | { readonly resolution: Resolution }
   | { readonly verification: Verification };
 
 /** The part of `mesh.conflicts` that a conflict log has too, without a running mesh. */
-type Readable = Pick<ConflictLog, "list" | "get" | "verify">;
+type Readable = Pick<ConflictLog, "list" | "total" | "get" | "verify">;
 
 const PARAMETERS = {
   action: choiceArgument(ACTIONS, "list (default), show or resolve with an id, or verify"),
@@ -70,6 +80,7 @@ const PARAMETERS = {
     RESOLUTION_METHODS,
     "resolve with this strategy (default: the suggested one)",
   ),
+  keep: choiceOption("expected|received", SIDES, "resolve by choosing one of its two values"),
   value: option("value", anything("a value"), "resolve by giving the correct value: JSON, or text"),
   outcome: textOption("text", "a sentence", "resolve by describing what was done"),
   by: nameOption("name of the person who resolves it"),
@@ -105,15 +116,17 @@ export const conflictsCommand: MeshCommand = meshCommand({
     const needsId = action === "show" || action === "resolve";
     if (needsId !== (id !== undefined))
       refuse(needsId ? `${action} needs an <id>` : `${action} takes no <id>`);
-    const { method, value, outcome, by } = rest;
-    if (action !== "resolve" && (method ?? value ?? outcome ?? by) !== undefined)
-      refuse("--method, --value, --outcome and --by apply only to resolve");
+    const { method, keep, value, outcome, by } = rest;
+    if (action !== "resolve" && (method ?? keep ?? value ?? outcome ?? by) !== undefined)
+      refuse("--method, --keep, --value, --outcome and --by apply only to resolve");
     if (action !== "verify" && (rest.signer ?? rest.head) !== undefined)
       refuse("--signer and --head apply only to verify");
     if (method !== undefined && (value ?? outcome) !== undefined)
       refuse("--method cannot be combined with --value or --outcome");
+    if (keep !== undefined && (method ?? value) !== undefined)
+      refuse("--keep cannot be combined with --method or --value");
   },
-  run: async ({ mesh }, args): Promise<Outcome> => {
+  run: async ({ mesh, watch }, args): Promise<Outcome> => {
     // The log is searched for one address, so the name of several agents would find nothing.
     const { agent = "" } = args;
     if (isTreeSelection(mesh.topology, agent) || mesh.topology.tree?.clusterNamed.has(agent))
@@ -122,7 +135,24 @@ export const conflictsCommand: MeshCommand = meshCommand({
       const outcome = await look(mesh.conflicts, args);
       return "conflicts" in outcome ? { ...outcome, ...silenceOf(mesh.status().nodes) } : outcome;
     }
-    const { id, method, value, outcome, by } = args;
+    const { id, method, keep, value, outcome } = args;
+    const by = deciderOf(watch?.caller, args.by);
+    if (keep !== undefined) {
+      const { record } = await conflictOf(mesh.conflicts, String(id));
+      if (!(keep in record) && !record.agent.includes(":"))
+        throw usageError(
+          "conflicts",
+          `keep: ${id} has no ${keep} value; give --value or --outcome`,
+          "keep",
+        );
+      const kept = {
+        outcome: `the ${keep} value is kept${outcome === undefined ? "" : `: ${outcome}`}`,
+        // The values of a named agent's conflict stay out of the log.
+        ...(keep in record && { value: record[keep] }),
+        ...defined({ by }),
+      };
+      return { resolution: await mesh.conflicts.resolve(record.conflictId, kept) };
+    }
     const how = defined({
       method,
       value: typeof value === "string" ? messageOf(value) : value,
@@ -143,7 +173,7 @@ async function look(conflicts: Readable, wanted: Wanted): Promise<Outcome> {
   const { action = "list", id, signer: signers, head } = wanted;
   if (action === "verify")
     return { verification: await conflicts.verify(defined({ signers, head })) };
-  if (action === "list") return { conflicts: await listed(conflicts, wanted) };
+  if (action === "list") return listed(conflicts, wanted);
   return { conflict: await conflictOf(conflicts, String(id)) };
 }
 
@@ -154,7 +184,7 @@ async function conflictOf(conflicts: Readable, id: string): Promise<ConflictHist
   return conflict;
 }
 
-async function listed(conflicts: Readable, wanted: Wanted): Promise<readonly RecordedConflict[]> {
+async function listed(conflicts: Readable, wanted: Wanted): Promise<Listed> {
   const { agent, type, priority, state, last, limit = 50 } = wanted;
   const filter = defined({
     agent,
@@ -162,11 +192,16 @@ async function listed(conflicts: Readable, wanted: Wanted): Promise<readonly Rec
     priority: priority as ConflictPriority | undefined,
     state,
   });
-  if (last === undefined) return conflicts.list({ ...filter, limit });
+  const read = async (matching: ConflictFilter): Promise<Listed> => {
+    const found = await conflicts.list({ ...matching, limit });
+    const total = found.length < limit ? found.length : await conflicts.total(matching);
+    return { conflicts: found, total };
+  };
+  if (last === undefined) return read(filter);
   // Count back from the newest entry, because the reader's clock may be later than or different from the log's.
   const [newest] = await conflicts.list({ ...filter, limit: 1 });
-  if (newest === undefined) return [];
-  return conflicts.list({ ...filter, limit, sinceMs: newest.record.atMs - last });
+  if (newest === undefined) return { conflicts: [], total: 0 };
+  return read({ ...filter, sinceMs: newest.record.atMs - last });
 }
 
 function renderOutcome(outcome: Outcome, style: Style): string {
@@ -181,7 +216,11 @@ function renderOutcome(outcome: Outcome, style: Style): string {
       STRATEGY: ({ record }) => record.strategy.method,
       OUTCOME: ({ resolution }) => escapeControls(resolution?.outcome ?? "–"),
     });
-    return renderSilence(page, outcome, style);
+    return renderSilence(
+      withTotal(page, outcome.conflicts.length, outcome.total, style),
+      outcome,
+      style,
+    );
   }
   if ("conflict" in outcome) return renderConflict(outcome.conflict, style);
   if ("resolution" in outcome) return renderResolution(outcome.resolution, style);

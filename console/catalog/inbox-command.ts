@@ -10,6 +10,7 @@ import {
   textArgument,
   textOption,
 } from "../command/parameters.ts";
+import { deciderOf } from "../operator/role.ts";
 import { ConsoleError } from "../terminal/exit.ts";
 import { formatDay, formatMoment } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
@@ -47,7 +48,9 @@ export const inboxCommand: MeshCommand = meshCommand({
       refuse(`${action} takes no --comment`);
     if (all === true && action !== "list") refuse("--all applies only to list");
   },
-  run: async ({ mesh }, { action = "list", id = "", comment, by, all }): Promise<Outcome> => {
+  run: async ({ mesh, watch }, args): Promise<Outcome> => {
+    const { action = "list", id = "", comment, all } = args;
+    const by = deciderOf(watch?.caller, args.by);
     const { inbox } = mesh;
     switch (action) {
       case "list":

@@ -22,7 +22,7 @@ import {
 } from "./command.ts";
 import type { CommandStreams, LaterResult, MeshConnection, Size } from "./mesh-connection.ts";
 import { checkNamedFiles } from "./named-file.ts";
-import { actOf } from "./operator-acts.ts";
+import { actOf, withNearAlarm } from "./operator-acts.ts";
 import { followed } from "./undo-entries.ts";
 
 /** The error message for a CLI-only command that was sent to a mesh. */
@@ -127,7 +127,7 @@ function performOnMesh(
     mesh.threats.act({ ...actOf(mesh, command, args, who, isFirst), order, takesBack });
     const act = (): Promise<unknown> => command.run({ ...request, perform }, args);
     const data = isRecorded ? followed(mesh, command, { args, order }, act, signal) : act();
-    return toPlain(await data);
+    return toPlain(withNearAlarm(mesh, command, args, who, await data));
   };
   const perform: MeshSession["perform"] = async (name, given) => {
     const command = meshCommandNamed(commands, name);

@@ -2,7 +2,7 @@
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { ActKind, Operator, OperatorAct } from "../../api/services/threat-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+import { defined, isRecord } from "../../coordination/primitives/values.ts";
 import { type OperatingMode, rankOf } from "../../coordination/safeguards/operating-mode.ts";
 import {
   indexOfAddress,
@@ -13,7 +13,7 @@ import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.t
 import { rowsOfPart } from "../../coordination/topology/tree.ts";
 import { textWithoutSecrets } from "../operator/audit-entry.ts";
 import { servingPart } from "../process/serving-part.ts";
-import { shortened } from "../terminal/format.ts";
+import { formatCount, shortened } from "../terminal/format.ts";
 import { targetOf } from "./blast-radius.ts";
 import type { MeshCommand } from "./command.ts";
 import { writtenCommand } from "./written-command.ts";
@@ -88,6 +88,27 @@ export function actOf(
     share: isTaken ? touched * servingPart(mesh, targetOf(args)) : touched,
     ...defined({ weight, alsoBack }),
   };
+}
+
+/** Adds to the result of a dry run the alarm that the real run, or a few more like it, would raise. */
+export function withNearAlarm(
+  mesh: Mesh,
+  command: MeshCommand,
+  args: Given,
+  who: Operator,
+  data: unknown,
+): unknown {
+  if (args.dryRun !== true || !isRecord(data)) return data;
+  const nearAlarm = mesh.threats.nearAlarm(actOf(mesh, command, { ...args, dryRun: false }, who));
+  if (nearAlarm === undefined) return data;
+  const { left, why } = nearAlarm;
+  const which =
+    left === 0
+      ? "This action"
+      : `You have ${formatCount(left, "such action")} left for now. One more`;
+  const warning = `${which} would freeze the mesh as a suspected attack (${why}). Wait a few minutes, or use the console on the mesh's machine.`;
+  const notes = [...(Array.isArray(data.notes) ? data.notes : []), warning];
+  return { ...data, notes, nearAlarm: { ...nearAlarm, warning } };
 }
 
 function sortOf(mesh: Mesh, command: MeshCommand, args: Given, who: Operator): Sort {

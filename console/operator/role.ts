@@ -127,6 +127,11 @@ export function placeBeyond({ from, face }: Pick<Caller, "from" | "face">): stri
   return face === "mcp" ? "MCP" : undefined;
 }
 
+/** The name under which a decision is recorded: `by`, or else that of the operator who is logged in. */
+export function deciderOf(caller: Caller | undefined, by: string | undefined): string | undefined {
+  return by ?? (caller?.face === "dashboard" ? caller.who : undefined);
+}
+
 /** The identity of anyone with access to the mesh's control socket or terminal. */
 const OWNER: Operator = Object.freeze({ name: "owner", origin: "local", local: true });
 

@@ -1,5 +1,6 @@
 /** Tables with a header and aligned columns. They have no borders, so that `cut` and `grep` work on them. */
 import Table from "cli-table3";
+import { formatNumber } from "./format.ts";
 import type { Style } from "./style.ts";
 import { truncateTo } from "./text-width.ts";
 
@@ -84,4 +85,11 @@ export function facts(pairs: readonly Fact[], style: Style): string {
   return shown
     .map(([name, value]) => `${style.dim(name.padEnd(width))}  ${value.replaceAll("\n", margin)}`)
     .join("\n");
+}
+
+/** A table of `listed` rows, with a line that says so if there are more. */
+export function withTotal(page: string, listed: number, total: number, style: Style): string {
+  if (total <= listed) return page;
+  const more = `the newest ${formatNumber(listed)} of ${formatNumber(total)}; --limit lists more`;
+  return `${page}\n${style.dim(more)}`;
 }

@@ -27,7 +27,7 @@ export interface StatusMonitorParts {
   readonly statusReader: StatusReader;
   readonly deadLetterStore: DeadLetterStore;
   readonly incidents: Incidents;
-  readonly conflicts: Pick<ConflictFacade, "storeStatus">;
+  readonly conflicts: Pick<ConflictFacade, "storeStatus" | "earlierInLastHour">;
   readonly freezer: Pick<Freezer, "frozen">;
   readonly adminActions: Pick<AdminActions, "requestReport">;
   readonly guards: Safeguards;
@@ -99,7 +99,8 @@ export function statusMonitor(main: StatusMonitorParts): StatusMonitor {
         mode: guards.modes.mode,
         ...(clockStep && { clockStep }),
         ...(isolatedAgents > 0 && { isolatedAgents }),
-        conflictsLastHour: scores.conflictsLastHour(status.messages.conflicts),
+        conflictsLastHour:
+          scores.conflictsLastHour(status.messages.conflicts) + conflicts.earlierInLastHour(),
         ...(lastCascadeMs !== undefined && { lastCascadeMs }),
         ...(freezer.frozen.length > 0 && { frozen: freezer.frozen }),
         tasks: main.taskQueue.counts,

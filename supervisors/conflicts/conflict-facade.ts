@@ -4,6 +4,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import {
   type ConflictLog,
+  type ConflictMinute,
   forwardingLog,
   promised,
   type RecordedOperation,
@@ -23,6 +24,7 @@ import { runStrategy, type StrategyPorts } from "./strategies/conflict-resolver.
 
 /** Time allowed for the final writes when the mesh stops, ms. */
 const CLOSE_MS = 5000;
+const HOUR_MS = 3_600_000;
 
 /** Dependencies of {@link ConflictFacade}. */
 export interface ConflictPorts extends Omit<StrategyPorts, "log">, LogTask {
@@ -56,6 +58,8 @@ export class ConflictFacade {
     throw new MeshError("MESH_STARTING", "the conflict log is not open yet");
   });
   #opening: Promise<void> | undefined;
+  /** The conflicts of the hour before this process began. */
+  #earlier: readonly ConflictMinute[] = [];
   #lastId = 0;
   #node: string | undefined;
   /** Set while the store's connection is lost, and while writes fail, respectively. */
@@ -107,6 +111,8 @@ export class ConflictFacade {
     const log = await (this.#ports.openLog?.() ?? this.#openOwn());
     this.#log = log;
     const { count } = await log.head();
+    // Before the recorder begins, so that none of this process is among them.
+    this.#earlier = await log.minutes(nowMs() - HOUR_MS);
     const logId = randomBytes(16).toString("hex");
     const entry = { kind: "genesis", logId, atMs: nowMs() } as const;
     this.#recorder.begin(count > 0 ? count : (await log.append([{ entry }])).count);
@@ -135,6 +141,12 @@ export class ConflictFacade {
         },
       },
     );
+  }
+
+  /** The conflicts of the last hour that earlier processes have recorded, to the minute. */
+  earlierInLastHour(): number {
+    const sinceMs = this.#ports.nowMs() - HOUR_MS;
+    return this.#earlier.reduce((sum, { atMs, count }) => sum + (atMs >= sinceMs ? count : 0), 0);
   }
 
   /** Records an operation's result in the background. */

@@ -330,6 +330,10 @@ export class ConflictService implements Conflicts {
     return this.#ports.log.list(filter);
   }
 
+  total(filter: ConflictFilter = {}): Promise<number> {
+    return this.#ports.log.total(filter);
+  }
+
   get(conflictId: string): Promise<ConflictHistory | undefined> {
     return this.#ports.log.get(conflictId);
   }

@@ -2,6 +2,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { CutGuards } from "../../api/mesh/cut.ts";
 import type {
   Enrolment,
+  NearAlarm,
   Operator,
   OperatorAct,
   OperatorSign,
@@ -97,6 +98,10 @@ export class OperatorGuard {
     if (alarm === undefined) return;
     this.#answer(act.who, alarm, act.command);
     if (alarm.freezes) this.assertNotSuspended(act.who.name);
+  }
+
+  nearAlarm(act: OperatorAct): NearAlarm | undefined {
+    return this.#watch.nearAlarm(act, this.#ports.dateMs());
   }
 
   sign(sign: OperatorSign): void {

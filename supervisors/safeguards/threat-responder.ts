@@ -3,7 +3,12 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { CutGuards } from "../../api/mesh/cut.ts";
 import type { IsolatedPart } from "../../api/mesh/node-api.ts";
 import type { LiftOptions, Threat, ThreatStatus, Threats } from "../../api/services/threat-api.ts";
-import type { Enrolment, OperatorAct, OperatorSign } from "../../api/services/trust-types.ts";
+import type {
+  Enrolment,
+  NearAlarm,
+  OperatorAct,
+  OperatorSign,
+} from "../../api/services/trust-types.ts";
 import { QUARANTINED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
 import { AnomalyTree, type Escalation } from "../../coordination/safeguards/anomaly-tree.ts";
 import { ImpedanceWatch } from "../../coordination/safeguards/impedance-watch.ts";
@@ -169,6 +174,10 @@ export class ThreatResponder implements Threats {
 
   act(act: OperatorAct): void {
     this.operators.act(act);
+  }
+
+  nearAlarm(act: OperatorAct): NearAlarm | undefined {
+    return this.operators.nearAlarm(act);
   }
 
   sign(sign: OperatorSign): void {

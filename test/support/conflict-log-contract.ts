@@ -70,6 +70,27 @@ export function conflictLogContract(
       await file.close();
     });
 
+    test("counts the matching conflicts beyond a list's limit, and those of each minute", async () => {
+      const file = await open();
+      const atMs = 1_900_000_020_000;
+      await file.append([
+        conflict(1, { atMs: atMs - 600_000 }),
+        conflict(2, { atMs: atMs + 1 }),
+        conflict(3, { atMs: atMs + 2, alsoUnnamed: 40 }),
+        conflict(4, { atMs: atMs + 60_000, expected: { alsoUnnamed: 7 } }),
+        resolved(1),
+        resolved(2, "review"),
+      ]);
+      assert.equal(await file.total({ limit: 1 }), 4);
+      assert.equal(await file.total({ state: "open", limit: 1 }), 2);
+      assert.equal(await file.total({ state: "resolved", sinceMs: atMs }), 0);
+      const counts = new Map<number, number>();
+      for (const minute of await file.minutes(atMs))
+        counts.set(minute.atMs, (counts.get(minute.atMs) ?? 0) + minute.count);
+      assert.deepEqual(Object.fromEntries(counts), { [atMs]: 42, [atMs + 60_000]: 1 });
+      await file.close();
+    });
+
     test("filters by agent, type, priority, time and state, alone or combined", async () => {
       const file = await open();
       await file.append([

@@ -99,6 +99,7 @@ export function fakeThreats(): Threats {
       return threat;
     },
     act() {},
+    nearAlarm: () => undefined,
     sign() {},
     enrol() {},
   };

@@ -50,6 +50,11 @@ export class ActWindow {
     return this.#entries.size;
   }
 
+  /** Takes over the entries of another window. */
+  copyFrom(other: ActWindow): void {
+    for (const [what, entry] of other.#entries) this.#entries.set(what, entry);
+  }
+
   clear(): void {
     this.#entries.clear();
   }

@@ -41,6 +41,31 @@ beforeEach(() => {
   watch = new OperatorWatch();
 });
 
+test.each([
+  ["rate", "decide", 100, 20],
+  ["decisions", "decide", 5_000, 40],
+  ["safeguards", "unguard", 5_000, 48],
+] as const)(
+  "the alarm %s is announced five actions ahead, which counts nothing",
+  (rule, kind, pauseMs, most) => {
+    const announced: unknown[] = [];
+    for (let nth = 0; nth <= most; nth++) {
+      const next = act(kind, { target: `item-${nth}` });
+      const near = watch.nearAlarm(next, nth * pauseMs);
+      if (near !== undefined) announced.push([near.rule, near.left]);
+      expect(watch.act(next, nth * pauseMs)?.rule).toBe(nth === most ? rule : undefined);
+    }
+    expect(announced).toEqual([5, 4, 3, 2, 1, 0].map((left) => [rule, left]));
+  },
+);
+
+test("no alarm is announced that is only reported, or that would give away an operator's origins", () => {
+  rules(40, 100, () => act("decide", { who: OWNER }));
+  expect(watch.nearAlarm(act("decide", { who: OWNER }), 4_000)).toBeUndefined();
+  watch.enrol(ADA.name, { origins: ["http 10.0.0.1"] });
+  expect(watch.nearAlarm(act("decide"), 4_000)).toBeUndefined();
+});
+
 test("commands confirmed by one yes count as one action, however many offers are accepted", () => {
   const offers = rules(30, 100, (nth) => act("operate", { order: `yes ${Math.floor(nth / 10)}` }));
   expect(offers).toEqual([]);

@@ -10,6 +10,7 @@
 import type {
   ActKind,
   Enrolment,
+  NearAlarm,
   Operator,
   OperatorAct,
   OperatorRule,
@@ -97,6 +98,8 @@ const DESTRUCTIVE: ReadonlySet<ActKind> = new Set<ActKind>(["remove", "kill", "r
 const MAX_OPERATORS = 64;
 /** Weight of disabling a safeguard for the first time. Each repeat weighs 1. */
 const FIRST_UNGUARDED = 0.25;
+/** An alarm is near if at most this many actions are left. */
+const NEAR_ACTS = 5;
 
 /** One operator's recent activity, across all origins. */
 class Known {
@@ -117,6 +120,14 @@ class Known {
 
   constructor(usual?: KeptBaseline) {
     this.baseline = new ActBaseline(usual);
+  }
+
+  /** The same activity, to try actions on. */
+  copy(): Known {
+    const copy = new Known(this.baseline.kept);
+    for (const [name, field] of Object.entries(copy))
+      if (field instanceof ActWindow) field.copyFrom(Reflect.get(this, name) as ActWindow);
+    return copy;
   }
 
   clearActivity(): void {
@@ -163,6 +174,24 @@ export class OperatorWatch {
       this.#hours(known, act, nowMs) ??
       this.#count(known, act, nowMs);
     return broken && alarmOf(broken.rule, broken.why, act.who);
+  }
+
+  /**
+   * Tries an action, and a few more like it, on a copy of the operator's activity. It covers only the limits on counts:
+   * a thief must not learn an operator's usual origins and hours.
+   */
+  nearAlarm(act: OperatorAct, nowMs: number): NearAlarm | undefined {
+    const known = this.#operators.get(act.who.name)?.copy() ?? new Known();
+    for (let left = 0; left <= NEAR_ACTS; left++) {
+      // The share of a further removal is unknown, so that one is only repeated.
+      const isOther = left > 0 && act.kind !== "remove";
+      const tried = isOther ? { ...act, target: `${act.target} ${left}` } : act;
+      const broken = [this.#rate(known, tried, nowMs), this.#kind(known, tried, nowMs)].find(
+        (each) => each !== undefined && alarmOf(each.rule, each.why, act.who).freezes,
+      );
+      if (broken !== undefined) return { ...broken, left };
+    }
+    return undefined;
   }
 
   /** Checks an authentication event against the rules. */

@@ -94,6 +94,7 @@ export interface Calls {
   "circuits.fail"(failure: CircuitFailure): boolean;
 
   "conflicts.list": Mesh["conflicts"]["list"];
+  "conflicts.total": Mesh["conflicts"]["total"];
   "conflicts.get": Mesh["conflicts"]["get"];
   "conflicts.verify": Mesh["conflicts"]["verify"];
   "conflicts.resolve": Mesh["conflicts"]["resolve"];

@@ -16,6 +16,7 @@ export function distributedConflicts(
 ): Conflicts {
   nodes.handle({
     "conflicts.list": (filter) => local.list(filter),
+    "conflicts.total": (filter) => local.total(filter),
     "conflicts.get": (conflictId) => local.get(conflictId),
     "conflicts.verify": (expected) => local.verify(expected),
     "conflicts.resolve": (conflictId, options) => local.resolve(conflictId, options),
@@ -41,6 +42,12 @@ export function distributedConflicts(
       ]
         .sort((one, other) => other.record.atMs - one.record.atMs)
         .slice(0, filter.limit ?? LISTED);
+    },
+
+    async total(filter = {}) {
+      if (filter.own === true || isShared) return local.total(filter);
+      const totals = await nodes.askAll("conflicts.total", [filter]);
+      return totals.reduce((sum, { value }) => sum + value, 0);
     },
 
     async get(conflictId) {

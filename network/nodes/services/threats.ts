@@ -57,6 +57,7 @@ export function distributedThreats(
           throw new MeshError("MESH_SUSPENDED", `${who.name} is suspended at node ${nameOf(key)}`);
     },
     list,
+    nearAlarm: (act) => local.nearAlarm(act),
     sign: (sign) => local.sign(sign),
     enrol: (...args) => local.enrol(...args),
   };

@@ -4,6 +4,7 @@ import {
   type ConflictFile,
   type ConflictFilter,
   type ConflictHistory,
+  type ConflictMinute,
   DEFAULT_LIMIT,
   dataHash,
   entryText,
@@ -14,6 +15,7 @@ import {
   type InboxSelection,
   type InboxWriters,
   type LogExpectation,
+  MINUTE_MS,
   type RecordedOperation,
   surplusOf,
   type Verification,
@@ -128,6 +130,17 @@ export class MemoryLog implements ConflictFile {
       found.push(conflict);
     }
     return found;
+  }
+
+  total(filter: ConflictFilter): number {
+    return this.list({ ...filter, limit: Number.POSITIVE_INFINITY }).length;
+  }
+
+  minutes(sinceMs: number): readonly ConflictMinute[] {
+    return this.list({ sinceMs, limit: Number.POSITIVE_INFINITY }).map(({ record }) => ({
+      atMs: Math.round(record.atMs / MINUTE_MS) * MINUTE_MS,
+      count: 1 + (record.alsoUnnamed ?? 0),
+    }));
   }
 
   get(conflictId: string): ConflictHistory | undefined {

@@ -5,6 +5,7 @@ import {
   type Conflict,
   type ConflictFilter,
   type ConflictHistory,
+  type ConflictMinute,
   DEFAULT_LIMIT,
   entryText,
   type Held,
@@ -12,6 +13,7 @@ import {
   historyOf,
   type InboxSelection,
   type InboxWriters,
+  MINUTE_MS,
   type RecordedOperation,
   surplusOf,
 } from "../../../api/services/conflict-log.ts";
@@ -74,6 +76,34 @@ export abstract class SqlLog<IsAsync extends boolean> {
   ): Answer<IsAsync, T>;
 
   list(filter: ConflictFilter): Answer<IsAsync, readonly Conflict[]> {
+    const { text: from, values, order } = this.#matching(filter);
+    const text = `SELECT ${this.#columns}, ${this.#latestResolution("c", "r.body")} AS last
+      FROM ${from} ORDER BY ${order} DESC LIMIT ?`;
+    return this.query(text, [...values, filter.limit ?? DEFAULT_LIMIT], (found) =>
+      found.map((row) => ({ ...conflictOf(row), ...this.#elsewhere(row) })),
+    );
+  }
+
+  total(filter: ConflictFilter): Answer<IsAsync, number> {
+    const { text, values } = this.#matching(filter);
+    return this.query(`SELECT count(*) AS n FROM ${text}`, values, ([{ n }]) => Number(n));
+  }
+
+  minutes(sinceMs: number): Answer<IsAsync, readonly ConflictMinute[]> {
+    const { text: from, values } = this.#matching({ sinceMs, own: true });
+    // The few records that count further conflicts are read whole, because no column has that count.
+    const text = `SELECT round(c.at_ms / ${MINUTE_MS}) AS nth, count(*) AS n,
+      CASE WHEN c.body LIKE '%"alsoUnnamed":%' THEN c.body END AS counting FROM ${from} GROUP BY 1, 3`;
+    return this.query(text, values, (rows) =>
+      rows.map(({ nth, n, counting }) => {
+        const { alsoUnnamed = 0 } = counting === null ? {} : entryOf<"conflict">(counting).record;
+        return { atMs: Number(nth) * MINUTE_MS, count: Number(n) + alsoUnnamed };
+      }),
+    );
+  }
+
+  /** The tables and conditions for the conflicts `c` that match, and the column that orders them. */
+  #matching(filter: ConflictFilter): Clause & { readonly order: string } {
     const { log, order } = this.#dialect;
     const isIndexed =
       this.hasPendingTables && filter.state !== undefined && filter.state !== "resolved";
@@ -94,11 +124,7 @@ export abstract class SqlLog<IsAsync extends boolean> {
     const from = isIndexed
       ? `unresolved u CROSS JOIN ${log} c WHERE c.seq = u.seq`
       : `${log} c WHERE c.kind = 'conflict'`;
-    const text = `SELECT ${this.#columns}, ${this.#latestResolution("c", "r.body")} AS last
-      FROM ${from}${conditions.text} ORDER BY ${rows}.${order} DESC LIMIT ?`;
-    return this.query(text, [...conditions.values, filter.limit ?? DEFAULT_LIMIT], (found) =>
-      found.map((row) => ({ ...conflictOf(row), ...this.#elsewhere(row) })),
-    );
+    return { text: from + conditions.text, values: conditions.values, order: `${rows}.${order}` };
   }
 
   get(conflictId: string): Answer<IsAsync, ConflictHistory | undefined> {
