@@ -1,17 +1,30 @@
 /** The buttons that change the mesh. Each shows its effect and asks for confirmation first. */
 import { ask } from "./ask-dialog.ts";
-import { byId, chooser, commandLine, element, labelled, paragraph } from "./dom.ts";
+import { askCascade } from "./cascade-dialog.ts";
+import { byId, commandLine, element, fill, note, paragraph } from "./dom.ts";
 import type { Status } from "./model.ts";
-import type { DashboardSession } from "./session.ts";
-import { count, milliseconds, share } from "./words.ts";
+import type { AlarmWarning, DashboardSession } from "./session.ts";
+import type { FeedHello } from "./wire.ts";
+import { count } from "./words.ts";
 
-const VERBS = ["sync", "observe", "orient", "decide", "act", "record"];
-const STRATEGIES = ["wave", "parallel", "priority-first"];
+/** The result of a dry run. */
+interface Radius extends AlarmWarning {
+  readonly agents?: { readonly touched: number; readonly total: number };
+  readonly inFlight?: number;
+  readonly notes?: readonly string[];
+}
 
-/** Shows the buttons for this mesh's commands. Returns a function that shows Freeze or Thaw to match a status. */
-export function openActs(session: DashboardSession): (status: Status) => void {
+/**
+ * Shows the buttons for this mesh's commands. `nowMs` reads the mesh's clock. Returns a function that shows Freeze or
+ * Thaw to match a status.
+ */
+export function openActs(
+  session: DashboardSession,
+  mesh: FeedHello,
+  nowMs: () => number,
+): (status: Status) => void {
   let latest: Status | undefined;
-  byId("cascade").onclick = () => askCascade(session);
+  byId("cascade").onclick = () => askCascade(session, mesh, nowMs);
   byId("freeze").onclick = () => askFreeze(session, latest);
   byId("thaw").onclick = () => askThaw(session, latest);
   const show = (status?: Status): void => {
@@ -24,76 +37,30 @@ export function openActs(session: DashboardSession): (status: Status) => void {
   return show;
 }
 
-function askCascade(session: DashboardSession): void {
-  const verb = chooser(VERBS);
-  const strategy = chooser(STRATEGIES);
-  const select = element("input", { type: "text", value: "all", spellcheck: "false" });
-  const outlook = element("p", { class: "quiet", role: "status" }, "…");
-  const typed = element("code");
-  let asked = 0;
-  const look = async (): Promise<void> => {
-    const mine = ++asked;
-    typed.textContent = `cascade ${verb.value} --strategy ${strategy.value} --select ${select.value}`;
-    try {
-      const result = await session.run<Forecast>("forecast", { select: select.value });
-      if (mine === asked) outlook.textContent = describeForecast(result);
-    } catch (error) {
-      if (mine === asked) outlook.textContent = (error as Error).message;
-    }
-  };
-  for (const input of [verb, strategy, select]) input.addEventListener("change", () => void look());
-  void look();
-  ask({
-    title: "Run a cascade",
-    confirm: "Run",
-    isSeen: true,
-    body: [
-      labelled("verb", verb),
-      labelled("strategy", strategy),
-      labelled("select", select),
-      paragraph(typed),
-      outlook,
-    ],
-    act: async () => {
-      const args = { verb: verb.value, strategy: strategy.value, select: select.value };
-      const result = await session.run<Cascade>("cascade", args);
-      return (
-        `${result.status}: ${count(result.ready)} of ${count(result.addressed)} READY, ` +
-        `${count(result.conflict)} in CONFLICT, after ${milliseconds(result.p50Ms)}`
-      );
-    },
-  });
-}
-
-/** A line that is filled in with the result of a command's dry run when that arrives. */
+/** Lines that are filled in with the result of a command's dry run when that arrives. */
 export function radiusOf(
   session: DashboardSession,
   command: string,
   args: Readonly<Record<string, unknown>> = {},
 ): HTMLElement {
-  const line = element("p", { class: "quiet", role: "status" }, "…");
-  session.run(command, { ...args, dryRun: true }).then(
-    (data) => {
-      line.textContent = describeRadius(data as Partial<Radius>);
-    },
-    // Not every command has a dry run; the text above already describes its effect.
-    () => line.remove(),
+  const lines = element("div", { role: "status" });
+  session.run<Radius>(command, { ...args, dryRun: true }).then(
+    (radius) => fill(lines, ...describeRadius(radius)),
+    (error: Error) => fill(lines, note("quiet", `Its effect is unknown: ${error.message}`)),
   );
-  return line;
+  return lines;
 }
 
-function describeRadius({ agents, inFlight, notes = [] }: Partial<Radius>): string {
-  const touched = agents?.touched;
-  const affected =
-    touched === undefined ? "" : `Touches ${count(touched)} of ${count(agents?.total)} agents`;
-  const met = inFlight === undefined ? "" : `, ${count(inFlight)} messages are in flight`;
-  return [`${affected}${met}.`, ...notes].join(" ");
-}
-
-interface Radius {
-  readonly agents: { readonly touched: number; readonly total: number };
-  readonly inFlight: number;
-  readonly notes: readonly string[];
+function describeRadius({ agents, inFlight, notes = [], nearAlarm }: Radius): HTMLElement[] {
+  const touched = agents?.touched
+    ? [
+        `Touches ${count(agents.touched)} of ${count(agents.total)} agents, ` +
+          `${count(inFlight)} messages are in flight.`,
+      ]
+    : [];
+  return [...touched, ...notes].map((text) =>
+    note(text === nearAlarm?.warning ? "notice" : "quiet", text),
+  );
 }
 
 function askFreeze(session: DashboardSession, now: Status | undefined): void {
@@ -113,11 +80,7 @@ function askFreeze(session: DashboardSession, now: Status | undefined): void {
       radiusOf(session, "freeze"),
       commandLine("freeze"),
     ],
-    act: async () => {
-      const result = await session.run<Frozen>("freeze");
-      const where = result.preserved?.file;
-      return `MESH FROZEN: ${count(result.agents)} agents paused${where === undefined ? "" : `; state in ${where}`}`;
-    },
+    act: () => session.act("freeze"),
   });
 }
 
@@ -134,39 +97,6 @@ function askThaw(session: DashboardSession, now: Status | undefined): void {
       radiusOf(session, "thaw"),
       commandLine("thaw"),
     ],
-    act: async () => {
-      const result = await session.run<Frozen>("thaw");
-      return `thawed: ${count(result.agents)} agents resumed`;
-    },
+    act: () => session.act("thaw"),
   });
-}
-
-interface Forecast {
-  readonly scheduled: number;
-  readonly selected: number;
-  readonly skipped: number;
-  readonly expectedReady: number;
-  readonly availableMs: number;
-  readonly quorumProbability: number;
-}
-
-interface Cascade {
-  readonly status: string;
-  readonly ready: number;
-  readonly addressed: number;
-  readonly conflict: number;
-  readonly p50Ms: number;
-}
-
-interface Frozen {
-  readonly agents?: number;
-  readonly preserved?: { readonly file?: string };
-}
-
-function describeForecast(result: Forecast): string {
-  return (
-    `Reaches ${count(result.scheduled)} of ${count(result.selected)} agents, skips ${count(result.skipped)} ` +
-    `that could not be READY in time; T would be in ${milliseconds(result.availableMs)}. The quorum is ` +
-    `${share(result.quorumProbability)} likely.`
-  );
 }

@@ -1,5 +1,12 @@
-/** The confirmation dialog: shows what an action will do, and runs it when confirmed. */
-import { byId, type Content, element, fill } from "./dom.ts";
+/** The confirmation dialog: shows what an action will do, runs it when confirmed, and shows its outcome. */
+import { byId, type Content, element, errorNote, note } from "./dom.ts";
+
+/** What an action has done. */
+export interface Outcome {
+  readonly text: string;
+  /** It has run, but has not achieved its goal. */
+  readonly isFailed?: boolean;
+}
 
 /** The contents of a confirmation dialog. */
 export interface Question {
@@ -10,58 +17,73 @@ export interface Question {
   /** True if the action cannot be undone, or stops the mesh. */
   readonly danger?: boolean;
   readonly body: readonly Content[];
-  /** True if the page itself shows the result. The dialog then closes at once, and reopens on failure. */
+  /** Throws if the fields are not filled in correctly. The dialog then stays as it is, with the error. */
+  readonly check?: () => void;
+  /** True if the page shows the action's progress. The dialog then closes until the action has ended. */
   readonly isSeen?: boolean;
-  /** Runs the action. The returned text replaces the question. */
-  readonly act: () => Promise<string>;
+  /** Runs the action. Its outcome replaces the question. After an error, the question stays with what was entered. */
+  readonly act: () => Promise<Outcome>;
 }
 
-/** Shows the dialog and runs the action on confirmation. Only one dialog is open at a time. */
+/** The question in the dialog, or the last one if that is closed. */
+let current: Question | undefined;
+/** Shows the outcomes that have arrived while the dialog had another question, oldest first. */
+const waiting: (() => void)[] = [];
+
+/** Shows the dialog and runs the action on confirmation. An outcome is shown only under its own question's title. */
 export function ask(question: Question): void {
-  const {
-    title,
-    confirm,
-    dismiss = "Cancel",
-    danger = false,
-    isSeen = false,
-    body,
-    act,
-  } = question;
   const dialog = byId<HTMLDialogElement>("dialog");
-  const button = byId<HTMLButtonElement>("dialog-confirm");
-  const cancel = byId("dialog-cancel");
-  byId("dialog-title").textContent = title;
-  byId("dialog-body").replaceChildren(...body.filter((part) => part !== undefined));
-  button.textContent = confirm;
-  button.className = danger ? "danger" : "primary";
-  button.hidden = false;
-  button.disabled = false;
-  cancel.textContent = dismiss;
-  button.onclick = async () => {
-    button.disabled = true;
-    if (isSeen) dialog.close();
-    try {
-      say(await act(), "mono");
-      if (isSeen) return;
-    } catch (error) {
-      say((error as Error).message, "bad");
-      if (isSeen && !dialog.open) dialog.showModal();
-    }
-    button.hidden = true;
-    cancel.textContent = "Close";
-    cancel.focus();
+  dialog.onclose = () => {
+    if (!dialog.open) waiting.shift()?.();
   };
   // Enter in a text field would submit the form, and its submit button is Cancel.
   byId("dialog-body").onkeydown = (event) => {
     if (event.key !== "Enter" || !(event.target instanceof HTMLInputElement)) return;
     event.preventDefault();
-    button.focus();
+    byId("dialog-confirm").focus();
   };
-  dialog.showModal();
-  // Focus Cancel, so that a stray key press cannot confirm.
-  cancel.focus();
+  showQuestion(question);
 }
 
-function say(message: string, tone: string): void {
-  fill(byId("dialog-body"), element("p", { class: tone, role: "status" }, message));
+function showQuestion(question: Question, remark?: HTMLElement): void {
+  const confirm = byId<HTMLButtonElement>("dialog-confirm");
+  confirm.textContent = question.confirm;
+  confirm.className = question.danger ? "danger" : "primary";
+  confirm.hidden = false;
+  confirm.onclick = () => run(question);
+  show(question, [...question.body, remark], question.dismiss ?? "Cancel");
+  remark?.scrollIntoView({ block: "nearest" });
+}
+
+async function run(question: Question): Promise<void> {
+  const dialog = byId<HTMLDialogElement>("dialog");
+  let showEnd: () => void;
+  try {
+    question.check?.();
+    if (question.isSeen) dialog.close();
+    else showWithoutChoice(question, note("quiet", "Running… It continues if you close this."));
+    const { text, isFailed = false } = await question.act();
+    const attributes = { class: isFailed ? "outcome bad" : "outcome", role: "status", tabindex: 0 };
+    showEnd = () => showWithoutChoice(question, element("pre", attributes, text));
+  } catch (error) {
+    showEnd = () => showQuestion(question, errorNote((error as Error).message));
+  }
+  if (dialog.open && current !== question) waiting.push(showEnd);
+  else showEnd();
+}
+
+function showWithoutChoice(question: Question, content: HTMLElement): void {
+  byId("dialog-confirm").hidden = true;
+  show(question, [content], "Close");
+}
+
+function show(question: Question, content: readonly Content[], dismiss: string): void {
+  const dialog = byId<HTMLDialogElement>("dialog");
+  current = question;
+  byId("dialog-title").textContent = question.title;
+  byId("dialog-body").replaceChildren(...content.filter((part) => part !== undefined));
+  byId("dialog-cancel").textContent = dismiss;
+  if (!dialog.open) dialog.showModal();
+  // Focus Cancel, so that a stray key press cannot confirm.
+  byId("dialog-cancel").focus({ preventScroll: true });
 }

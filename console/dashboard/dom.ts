@@ -1,5 +1,7 @@
 /** Helpers that build DOM elements. Strings are always inserted as text, never as markup. */
 
+import { refill } from "./refill.ts";
+
 /** A child of an element. */
 export type Content = Node | string | undefined;
 type Attributes = Readonly<Record<string, string | number>>;
@@ -63,6 +65,11 @@ export function button(
   return made;
 }
 
+/** A button that looks like a link, and opens the panel of an address. */
+export function link(address: string, open: (address: string) => void): HTMLButtonElement {
+  return button(address, () => open(address), { class: "place", "data-key": address });
+}
+
 /** A select element with these words as its options. */
 export function chooser(words: readonly string[], attributes: Attributes = {}): HTMLSelectElement {
   return element(
@@ -84,9 +91,12 @@ export function byId<E extends HTMLElement = HTMLElement>(id: string): E {
   return found as E;
 }
 
-/** Replaces an element's content, unless it is unchanged, which preserves focus and selection. */
+/** Gives an element this content. Elements that are already there are updated in place; see {@link refill}. */
 export function fill(target: HTMLElement, ...content: readonly Content[]): void {
-  const made = element("div", {}, ...content);
-  if (made.innerHTML === target.innerHTML) return;
-  target.replaceChildren(...made.childNodes);
+  refill(target, element("div", {}, ...content));
+}
+
+/** Scrolls to a panel or result. In a phone's single column it goes to the top, because it may still grow. */
+export function reveal(target: HTMLElement): void {
+  target.scrollIntoView({ block: matchMedia("(max-width: 1100px)").matches ? "start" : "nearest" });
 }

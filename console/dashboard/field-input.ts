@@ -5,8 +5,8 @@ import { addressOfAgent, neighbourOf, type Point } from "./layout.ts";
 
 /** The map's callbacks into the page. */
 export interface FieldActions {
-  /** Opens the panel of an agent. */
-  open(agent: number): void;
+  /** Opens the panel of an address. `agent` is its index, or −1 for a sector or cluster. */
+  open(address: string, agent: number): void;
   /** Describes a cell's byte in the current view. */
   nameOf(byte: number): string;
 }
@@ -33,6 +33,8 @@ export function openFieldInput(field: Field, actions: FieldActions): () => void 
   const { viewport } = field;
   const pointers = new Map<number, Point>();
   let moved = 0;
+  /** Where the last pointer was lifted, if it has only tapped. A click has a rounded position. */
+  let tapped: Point | undefined;
   /** True if the agent under the cursor was announced before the first frame gave its value. */
   let isAnnouncementStale = false;
 
@@ -41,6 +43,8 @@ export function openFieldInput(field: Field, actions: FieldActions): () => void 
   canvas.addEventListener("pointerdown", onDown);
   canvas.addEventListener("pointermove", onMove);
   canvas.addEventListener("pointerup", onUp);
+  // Not at `pointerup`: a panel scrolls into view, and the click that follows a tap would press what is there then.
+  canvas.addEventListener("click", onClick);
   canvas.addEventListener("pointercancel", (event) => pointers.delete(event.pointerId));
   canvas.addEventListener("pointerleave", hideTip);
   canvas.addEventListener("dblclick", (event) => zoomAt(2 * KEY_ZOOM, event));
@@ -61,7 +65,8 @@ export function openFieldInput(field: Field, actions: FieldActions): () => void 
   function onMove({ pointerId, offsetX: x, offsetY: y }: PointerEvent): void {
     const before = pointers.get(pointerId);
     if (before === undefined) {
-      showTip(field.agentAt(x, y), x, y);
+      const agent = field.agentAt(x, y);
+      showTip(agent < 0 ? field.regionAt(x, y) : describe(agent), x, y);
       return;
     }
     const [other] = [...pointers].filter(([id]) => id !== pointerId);
@@ -84,7 +89,16 @@ export function openFieldInput(field: Field, actions: FieldActions): () => void 
 
   function onUp(event: PointerEvent): void {
     pointers.delete(event.pointerId);
-    if (moved <= TAP && pointers.size === 0) open(field.agentAt(event.offsetX, event.offsetY));
+    const isTap = moved <= TAP && pointers.size === 0;
+    tapped = isTap ? { x: event.offsetX, y: event.offsetY } : undefined;
+  }
+
+  function onClick(): void {
+    if (tapped === undefined) return;
+    const agent = field.agentAt(tapped.x, tapped.y);
+    const region = agent < 0 ? field.regionAt(tapped.x, tapped.y) : undefined;
+    if (region === undefined) open(agent);
+    else actions.open(region, -1);
   }
 
   function onWheel(event: WheelEvent): void {
@@ -122,7 +136,7 @@ export function openFieldInput(field: Field, actions: FieldActions): () => void 
     const { cursor, ratio } = field;
     const { x, y } = field.pointOf(cursor);
     byId("spoken").textContent = describe(cursor);
-    showTip(cursor, (x + viewport.scale) / ratio, (y + viewport.scale) / ratio);
+    showTip(describe(cursor), (x + viewport.scale) / ratio, (y + viewport.scale) / ratio);
     isAnnouncementStale = field.byteOf(cursor) === undefined;
   }
 
@@ -130,7 +144,7 @@ export function openFieldInput(field: Field, actions: FieldActions): () => void 
     if (agent < 0) return;
     field.cursor = agent;
     field.ask();
-    actions.open(agent);
+    actions.open(addressOfAgent(field.layout, agent), agent);
   }
 
   function zoomAt(factor: number, event: MouseEvent): void {
@@ -165,11 +179,11 @@ export function openFieldInput(field: Field, actions: FieldActions): () => void 
     return addressOfAgent(field.layout, agent) + value;
   }
 
-  /** Shows the tip of an agent near a point, in CSS pixels. Hides it for −1. */
-  function showTip(agent: number, x: number, y: number): void {
-    tip.hidden = agent < 0;
-    if (tip.hidden) return;
-    tip.textContent = describe(agent);
+  /** Shows a tip near a point, in CSS pixels. Hides it without a text. */
+  function showTip(text: string | undefined, x: number, y: number): void {
+    tip.hidden = text === undefined;
+    if (text === undefined) return;
+    tip.textContent = text;
     const { clientWidth, clientHeight } = canvas;
     const left = Math.min(x + 14, clientWidth - tip.offsetWidth - 4);
     const top = y + 18 + tip.offsetHeight > clientHeight ? y - tip.offsetHeight - 8 : y + 18;

@@ -3,10 +3,12 @@
 import {
   type CellLayout,
   cellOfAgent,
+  fittedName,
   isVacant,
   layOut,
   type MeshSize,
   type Point,
+  regionAt,
   treeNameOf,
 } from "./layout.ts";
 import type { Palette } from "./palette.ts";
@@ -92,6 +94,13 @@ export class Field {
     const { width, height, agents } = this.layout;
     if (cell.x < 0 || cell.y < 0 || cell.x >= width || cell.y >= height) return -1;
     return agents[cell.y * width + cell.x];
+  }
+
+  /** The sector or cluster whose name or gap is at a point of the canvas, CSS pixels; undefined elsewhere. */
+  regionAt(x: number, y: number): string | undefined {
+    const { viewport, ratio } = this;
+    const hasClusterNames = viewport.scale / ratio >= CLUSTER_NAMES_FROM;
+    return regionAt(this.layout, viewport.cellAt(x * ratio, y * ratio), hasClusterNames);
   }
 
   /** The top left corner of an agent's cell on the canvas, device pixels. */
@@ -227,6 +236,9 @@ export class Field {
     const { scale } = this.viewport;
     const context = this.#context;
     context.font = `${Math.min(11 * this.ratio, scale * 0.7)}px ui-monospace, monospace`;
+    // A name may use half of the gap to the next cluster.
+    const room = (this.layout.clusterWidth + 0.5) * scale;
+    const letters = Math.floor(room / context.measureText("m").width);
     for (let agent = 0; agent < places.length; agent += agentsPerCluster) {
       if (isVacant(this.layout, agent)) continue;
       const { x: px, y: py } = this.pointOf(agent);
@@ -235,7 +247,7 @@ export class Field {
       const cluster = (agent / agentsPerCluster) % clustersPerSector;
       const name =
         this.layout.tree?.clusterNames[agent / agentsPerCluster] || `cluster-${cluster + 1}`;
-      context.fillText(name, px, py - 0.25 * scale);
+      context.fillText(fittedName(name, letters), px, py - 0.25 * scale);
     }
   }
 

@@ -2,7 +2,7 @@ import { assert, describe, test } from "vitest";
 import { addressOf } from "../../coordination/topology/address.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import { layCircuits } from "./circuits.ts";
-import { addressOfAgent, clustersOf, layOut, neighbourOf } from "./layout.ts";
+import { addressOfAgent, clustersOf, fittedName, layOut, neighbourOf, regionAt } from "./layout.ts";
 import { fittedScale, Viewport } from "./viewport.ts";
 
 const MESH = { sectors: 100, clustersPerSector: 10, agentsPerCluster: 30 };
@@ -15,6 +15,21 @@ const GROWING = {
 };
 const DESK = { width: 1_020, height: 484 };
 const PHONE = { width: 732, height: 1_180 };
+
+test("a gap stands for the cluster below it, or for its sector", () => {
+  const layout = layOut(MESH, DESK);
+  const { x, y } = layout.cornerOf(11);
+  assert.equal(regionAt(layout, { x, y: y - 1 }, true), "sector-12/cluster-1");
+  assert.equal(regionAt(layout, { x, y: y - 1 }, false), "sector-12");
+  assert.equal(regionAt(layout, { x, y: y - 2 }, true), "sector-12");
+  assert.isUndefined(regionAt(layout, { x: x - 1, y }, true));
+});
+
+test("a name that is too long keeps its end", () => {
+  const fitted = [11, 6, 3, 1].map((letters) => fittedName("station-12", letters));
+  assert.deepEqual(fitted, ["station-12", "sta…12", "12", ""]);
+  assert.equal(fittedName("boiler-north", 7), "boi…rth");
+});
 
 describe("the layout", () => {
   for (const size of [

@@ -25,6 +25,7 @@ export interface CellLayout extends MeshSize {
   readonly places: Uint32Array;
   /** The agent at each position, or −1 in a gap and in a tree's vacant place. */
   readonly agents: Int32Array;
+  readonly clusterWidth: number;
   readonly sectorWidth: number;
   readonly sectorHeight: number;
   /** The top left corner of a sector. */
@@ -91,7 +92,17 @@ export function layOut(size: MeshSize, area: Extent): CellLayout {
       }
     }
   }
-  return { ...size, width, height, places, agents, sectorWidth, sectorHeight, cornerOf };
+  return {
+    ...size,
+    width,
+    height,
+    places,
+    agents,
+    clusterWidth: across,
+    sectorWidth,
+    sectorHeight,
+    cornerOf,
+  };
 }
 
 /** The last part of an agent's name in the tree, such as `pump-2`; undefined outside a tree. */
@@ -137,6 +148,62 @@ export function addressOfAgent(size: MeshSize, agent: number): string {
   const sector = Math.floor(cluster / size.clustersPerSector);
   const inSector = cluster % size.clustersPerSector;
   return `sector-${sector + 1}/cluster-${inSector + 1}/agent-${(agent % size.agentsPerCluster) + 1}`;
+}
+
+/** Address of a cluster by its mesh-wide index. */
+export function addressOfCluster({ tree, clustersPerSector }: MeshSize, cluster: number): string {
+  const sector = Math.floor(cluster / clustersPerSector);
+  return (
+    tree?.clusterNames[cluster] ||
+    `sector-${sector + 1}/cluster-${(cluster % clustersPerSector) + 1}`
+  );
+}
+
+/** The sector and the cluster that an address belongs to, from the top; none for a sector or a name. */
+export function regionsAbove(size: MeshSize, address: string): string[] {
+  const [sector, cluster, agent] = numericAddress(size, address).split("/");
+  const covered = clustersOf(size, address);
+  if (covered === undefined || cluster === undefined) return [];
+  return agent === undefined ? [sector] : [sector, addressOfCluster(size, covered.first)];
+}
+
+/** The clusters that a sector has started with; none for any other address. */
+export function clustersIn(size: MeshSize, address: string): string[] {
+  const covered = /^sector-\d+$/.test(address) ? clustersOf(size, address) : undefined;
+  if (covered === undefined) return [];
+  const length = size.startingClusters ?? covered.count;
+  return Array.from({ length }, (_, nth) => covered.first + nth)
+    .filter((cluster) => !isVacant(size, cluster * size.agentsPerCluster))
+    .map((cluster) => addressOfCluster(size, cluster));
+}
+
+/**
+ * The region that a cell without an agent stands for: the cluster below it, whose name is there, or else its sector.
+ * Unless `hasClusterNames`, the gap above a sector has only the sector's name. Undefined between sectors.
+ */
+export function regionAt(
+  layout: CellLayout,
+  { x, y }: Point,
+  hasClusterNames: boolean,
+): string | undefined {
+  for (let sector = 0; sector < layout.sectors; sector++) {
+    const corner = layout.cornerOf(sector);
+    if (x < corner.x || x >= corner.x + layout.sectorWidth) continue;
+    if (y < corner.y - SECTOR_GAP_Y || y >= corner.y + layout.sectorHeight) continue;
+    const below = layout.agents[(y + 1) * layout.width + x] ?? -1;
+    if (below < 0 || (y < corner.y && !hasClusterNames)) return `sector-${sector + 1}`;
+    return addressOfCluster(layout, Math.floor(below / layout.agentsPerCluster));
+  }
+  return undefined;
+}
+
+/** A name in at most `letters` letters. Its end stays, because that tells it from its neighbours. */
+export function fittedName(name: string, letters: number): string {
+  if (name.length <= letters) return name;
+  const number = /\d+$/.exec(name)?.[0] ?? "";
+  if (number !== "" && number.length >= letters - 1) return number.length <= letters ? number : "";
+  const tail = number || name.slice(name.length - Math.floor((letters - 1) / 2));
+  return `${name.slice(0, Math.max(0, letters - tail.length - 1))}…${tail}`;
 }
 
 /** The numeric address of an agent or a cluster of the tree. Any other text stays as it is. */

@@ -186,7 +186,7 @@ function askAccount(session: DashboardSession): void {
     act: async () => {
       await session.logout();
       location.reload();
-      return "Signed out.";
+      return { text: "Signed out." };
     },
   });
 }
@@ -222,12 +222,12 @@ function askInvitation(session: DashboardSession): void {
         "operators",
         args,
       );
-      if (url === null) return `Invitation code: ${invitation}`;
-      if (!isFirst) return url;
+      if (url === null) return { text: `Invitation code: ${invitation}` };
+      if (!isFirst) return { text: url };
       location.assign(url);
       // On the same origin only the hash changes, which does not reload the page.
       if (new URL(url).origin === location.origin) location.reload();
-      return "…";
+      return { text: "…" };
     },
   });
 }

@@ -7,7 +7,8 @@ import { openFeed } from "./connection.ts";
 import { byId, element, fill } from "./dom.ts";
 import { Field } from "./field.ts";
 import { openFieldInput } from "./field-input.ts";
-import { addressOfAgent, numericAddress } from "./layout.ts";
+import { numericAddress } from "./layout.ts";
+import { showLink } from "./link-state.ts";
 import { openAccount, showEntrance } from "./login.ts";
 import type { Operation, Status } from "./model.ts";
 import { type Palette, paletteOf, type View } from "./palette.ts";
@@ -31,7 +32,7 @@ import { openSearch } from "./search-box.ts";
 import { DashboardSession, RequestRefusedError } from "./session.ts";
 import { openTheme, showTheme, type Theme } from "./theme.ts";
 import { openViewSwitch, showLegend } from "./view-switch.ts";
-import type { FeedHello, FeedKinds, FeedMessage } from "./wire.ts";
+import type { FeedHealth, FeedHello, FeedKinds, FeedMessage } from "./wire.ts";
 
 /** How long the operation view stays after the operation has ended, ms. */
 const LINGER_MS = 6_000;
@@ -50,6 +51,14 @@ function openDashboard(session: DashboardSession): void {
   let stopBreakers: (() => void) | undefined;
   let showKinds: ((kinds: FeedKinds) => void) | undefined;
   let showData: ((address: string) => void) | undefined;
+  let showActs: ((status: Status) => void) | undefined;
+  let showAgent: ((address: string) => void) | undefined;
+  /** The first hello, without its time. */
+  let shape: string | undefined;
+  let status: Status | undefined;
+  /** When `status` was read, by the mesh's clock. */
+  let statusMs: number | undefined;
+  let health: FeedHealth | undefined;
   let ended: Operation[] = [];
   let operation: Operation | undefined;
   let nowMs = 0;
@@ -58,8 +67,6 @@ function openDashboard(session: DashboardSession): void {
   const events = new EventsPanel(find);
   const follow = byId<HTMLInputElement>("follow");
   const addSamples = openLoad();
-  const showActs = openActs(session);
-  const showAgent = agentPanel(session, () => field?.markOpened(-1));
   const viewSwitch = openViewSwitch((selected) => {
     selectedView = selected;
     clearTimeout(lingerTimer);
@@ -84,10 +91,14 @@ function openDashboard(session: DashboardSession): void {
       field?.show(cells);
       afterCells?.();
     },
-    link(state) {
-      byId("link").dataset.state = state;
-      byId("link").textContent = state;
-      if (state === "lost") void reloadIfSignedOut(session);
+    silent: () => showLink("silent", statusMs),
+    async lost() {
+      showLink("lost", statusMs);
+      if (!(await isRefused(session))) return true;
+      // A login that has ended leads to the sign-in page.
+      if (session.token === "") location.reload();
+      else showLink("refused", statusMs);
+      return false;
     },
   });
 
@@ -96,27 +107,44 @@ function openDashboard(session: DashboardSession): void {
     if (message.hello !== undefined) onHello(message.hello);
     if (message.events !== undefined) events.add(message.events);
     if (message.samples !== undefined) addSamples(message.samples, message.ended !== undefined);
-    if (message.status !== undefined) {
-      showStatus(message.status as Status, nowMs);
-      showActs(message.status as Status);
-      drawOperation();
-    }
+    if (message.health !== undefined) health = message.health;
+    if (message.status !== undefined) onStatus(message.status as Status);
+    if (status !== undefined && (message.status ?? message.health) !== undefined)
+      showStatus(status, health, nowMs);
     if (message.kinds !== undefined) showKinds?.(message.kinds);
     if (message.kpis !== undefined) showKpis(message.kpis as Record<string, unknown>);
     if (message.ended !== undefined) onEnded(message);
     if (message.operations !== undefined) onOperations(message.operations as Operation[]);
   }
 
+  function onStatus(next: Status): void {
+    const isStopped = next.state === "stopped";
+    if (!isStopped) statusMs = nowMs;
+    status = next;
+    showLink(isStopped ? "stopped" : "live", statusMs);
+    showActs?.(next);
+    drawOperation();
+  }
+
+  /** Sent once per connection, which may be to another process than before. */
   function onHello(size: FeedHello): void {
     events.clear();
     events.size = size;
-    // Sent once per connection. After a reconnect the mesh still has the same size.
+    operation = undefined;
+    health = undefined;
+    const shapeNow = JSON.stringify({ ...size, nowMs: 0 });
+    shape ??= shapeNow;
+    // The map and the panels are built for one tree, one set of kinds and one version of the server.
+    if (shapeNow !== shape) location.reload();
     if (field !== undefined) return;
+    showActs = openActs(session, size, () => nowMs);
+    const page = { size, nowMs: () => nowMs, open: find };
+    showAgent = agentPanel(session, page, () => field?.markOpened(-1));
     field = new Field(byId<HTMLCanvasElement>("cells"), size, palette, theme);
     afterCells = openFieldInput(field, {
-      open(agent) {
+      open(address, agent) {
         field?.markOpened(agent);
-        showAgent(addressOfAgent(size, agent));
+        showAgent?.(address);
       },
       nameOf: (byte) => palette.nameOf(byte),
     });
@@ -146,7 +174,7 @@ function openDashboard(session: DashboardSession): void {
 
   function drawOperation(): void {
     document.body.classList.toggle("has-operation", operation !== undefined);
-    showOperation(operation, nowMs, travel, operation && events.missedQuorum(operation.id));
+    showOperation(operation, nowMs, travel, operation && events.remarksOn(operation.id));
   }
 
   function onEnded(message: FeedMessage): void {
@@ -198,16 +226,17 @@ function openDashboard(session: DashboardSession): void {
       field.cursor = agent;
       field.centre(agent);
     }
-    showAgent(address);
+    showAgent?.(address);
     showData?.(address);
   }
 }
 
-/** Reloads to the sign-in page if the session has ended. */
-async function reloadIfSignedOut(session: DashboardSession): Promise<void> {
-  const wasIn = session.login.session !== null;
-  const now = await session.refresh().catch(() => undefined);
-  if (wasIn && now?.session === null) location.reload();
+/** Whether a server answers, and accepts neither the page's token nor its login. */
+function isRefused(session: DashboardSession): Promise<boolean> {
+  return session.loadCommands().then(
+    () => false,
+    (error) => error instanceof RequestRefusedError && error.status === UNAUTHORIZED,
+  );
 }
 
 async function start(): Promise<void> {

@@ -1,6 +1,6 @@
 /** Cell colours: a 256-entry table for each view and theme, and the legend's labels. */
 import type { Theme } from "./theme.ts";
-import type { CellColumnName } from "./wire.ts";
+import { CELL_FROZEN, type CellColumnName } from "./wire.ts";
 
 /** What cells can be coloured by. Breakers come from a command, not from the feed. */
 export type View = CellColumnName | "breaker";
@@ -36,6 +36,7 @@ const RAMPS: Readonly<Record<Theme, readonly string[]>> = {
 const SLOW: Readonly<Record<Theme, string>> = { light: "#d1552f", dark: "#f0794f" };
 /** Agents that are not up. Distinct from fast ones, which are pale in the light theme and dark in the dark theme. */
 const GONE: Readonly<Record<Theme, string>> = { light: "#d99aae", dark: "#7a3049" };
+const FROZEN: Readonly<Record<Theme, string>> = { light: "#8ec5ff", dark: "#4a8fe0" };
 /** A vacant slot, barely visible. */
 const EMPTY: Readonly<Record<Theme, string>> = { light: "#f3f5f6", dark: "#141a1f" };
 const NEUTRAL: Readonly<Record<Theme, string>> = { light: "#e3e7e9", dark: "#1b2329" };
@@ -46,7 +47,7 @@ type Row = readonly [word: string, light: string, dark: string];
 const STATES: readonly Row[] = [
   ["not started", "#e3e7e9", "#1b2329"],
   ["stopped", "#c3cacd", "#333e45"],
-  ["starting", "#9fc0dd", "#2f5f86"],
+  ["starting", "#cfd98f", "#5d6630"],
   ["active", "#8fc4b6", "#24594f"],
   ["slow", "#d9a13b", "#d9a13b"],
   ["offline", "#bf3b2f", "#ef6a57"],
@@ -79,9 +80,19 @@ const MARKS: readonly Row[] = [
 
 /** The palette of a view in a theme. */
 export function paletteOf(view: View, theme: Theme): Palette {
-  if (view === "impedance") return impedancePalette(theme);
+  if (view === "impedance") return withFrozen(impedancePalette(theme), theme);
   const rows = { state: STATES, class: CLASSES, breaker: BREAKERS, operation: MARKS };
-  return namedPalette(rows[view], theme);
+  const palette = namedPalette(rows[view], theme);
+  return view === "state" ? withFrozen(palette, theme) : palette;
+}
+
+function withFrozen(palette: Palette, theme: Theme): Palette {
+  return {
+    ...palette,
+    table: palette.table.with(CELL_FROZEN, packed(rgbOf(FROZEN[theme]))),
+    legend: [...palette.legend, { word: "frozen", colour: FROZEN[theme] }],
+    nameOf: (byte) => (byte === CELL_FROZEN ? "frozen" : palette.nameOf(byte)),
+  };
 }
 
 /** A colour between the stops of a ramp; `at` from 0 to 1. */

@@ -1,7 +1,9 @@
 /** The page's authentication (the token of the printed URL, or a login) and its HTTP calls to the mesh's commands. */
 
 import { headerOf, signWith } from "./credentials.ts";
+import { isStale } from "./link-state.ts";
 import type { Login } from "./model.ts";
+import { ACTION_HEADER, type ActionAnswer } from "./wire.ts";
 
 const KEY = "mesh-30k-token";
 const ROLES = ["none", "observe", "operate", "admin"];
@@ -34,16 +36,29 @@ export class RequestRefusedError extends Error {
   }
 }
 
+/** The server could not be reached, or the connection broke. */
+class NoAnswerError extends Error {}
+
+/** The part of a dry run's result that warns of an alarm. */
+export interface AlarmWarning {
+  readonly nearAlarm?: { readonly left: number; readonly warning: string };
+}
+
 interface Asking {
   readonly method?: string;
   readonly body?: unknown;
   readonly headers?: Record<string, string>;
 }
 
-/** Calls `refresh` now and every `everyMs`, unless the page is hidden. Returns a function that stops it. */
+/** Calls `refresh` now and every `everyMs`, unless the page is hidden or stale, or the last call still runs. Returns a function that stops it. */
 export function poll(everyMs: number, refresh: () => Promise<void>): () => void {
+  let isRunning = false;
   const tick = (): void => {
-    if (!document.hidden) void refresh();
+    if (document.hidden || isStale() || isRunning) return;
+    isRunning = true;
+    void refresh().finally(() => {
+      isRunning = false;
+    });
   };
   const timer = setInterval(tick, everyMs);
   tick();
@@ -99,8 +114,11 @@ export class DashboardSession {
 
   /** Whether the user may run a command that needs this role. */
   may(command: string, role = "observe"): boolean {
+    const { session, isEnrolled } = this.login;
+    // Once an operator is enrolled, what needs this role also needs an authenticator, which a token does not have.
+    if (role === "admin" && session === null && isEnrolled) return false;
     if (ROLES.indexOf(this.role) >= ROLES.indexOf(role)) return true;
-    return this.login.session?.way === "break-glass" && command === "freeze";
+    return session?.way === "break-glass" && command === "freeze";
   }
 
   /** Fetches the commands of this mesh. */
@@ -126,18 +144,42 @@ export class DashboardSession {
   async run<Result>(
     command: string,
     args: Readonly<Record<string, unknown>> = {},
+    marks: Readonly<Record<string, string>> = {},
   ): Promise<Result> {
     const path = `/v1/commands/${command}`;
-    for (let headers = {}; ; ) {
+    for (let headers = marks; ; ) {
       try {
         return await this.#fetch(path, { body: args, headers });
       } catch (error) {
         const isAsked = error instanceof RequestRefusedError && error.code === STEP_UP;
         if (!isAsked || this.login.session?.way !== "authenticator") throw error;
         const options = await this.#fetch("/v1/login/step-up", { body: error.step });
-        headers = { "mesh-step-up": headerOf(await signWith(options)) };
+        headers = { ...marks, "mesh-step-up": headerOf(await signWith(options)) };
       }
     }
+  }
+
+  /**
+   * Runs a command that changes the mesh, and returns its outcome. Rejects as {@link run} does, and without running it
+   * if it would freeze the mesh as a suspected attack.
+   */
+  async act<Data>(
+    command: string,
+    args: Readonly<Record<string, unknown>> = {},
+  ): Promise<ActionAnswer<Data>> {
+    // Nothing may delay an emergency stop, which raises no alarm.
+    if (command !== "freeze") {
+      // The command itself reports whatever has made its dry run fail.
+      const plan = await this.run<AlarmWarning>(command, { ...args, dryRun: true }).catch(() => {});
+      if (plan?.nearAlarm?.left === 0)
+        throw new Error(`Nothing was done. ${plan.nearAlarm.warning}`);
+    }
+    return this.run<ActionAnswer<Data>>(command, args, { [ACTION_HEADER]: "1" }).catch((error) => {
+      if (!(error instanceof NoAnswerError)) throw error;
+      throw new Error(
+        "The mesh did not answer, so the outcome is unknown. Check before you retry.",
+      );
+    });
   }
 
   /** Runs a command in the background, which does not count as activity that keeps the session alive. */
@@ -164,6 +206,8 @@ export class DashboardSession {
         ...headers,
       },
       ...(body !== undefined && { body: JSON.stringify(body) }),
+    }).catch((cause) => {
+      throw new NoAnswerError("The mesh does not answer.", { cause });
     });
     const document = (await response.json()) as {
       error?: { code?: string; message?: string; step?: unknown };

@@ -18,6 +18,24 @@ import type { TreeNames } from "../../coordination/topology/tree.ts";
 export const FEED_PROTOCOL = "mesh30k.feed.1";
 export const TOKEN_PROTOCOL_PREFIX = "token.";
 
+/**
+ * Marks a command as an operator's action on the page. The end of the connection does not cancel it, it returns before
+ * a distant T, and its answer is an {@link ActionAnswer}.
+ */
+export const ACTION_HEADER = "mesh-action";
+
+/** What an action has done. */
+export interface ActionAnswer<Data = unknown> {
+  readonly data: Data;
+  /** What the command line would print. */
+  readonly text: string;
+  /** The command line would exit with 1. */
+  readonly isFailed: boolean;
+}
+
+/** In the columns `impedance` and `state`: an agent that would be running, but is frozen. */
+export const CELL_FROZEN = 253;
+
 export const FRAME_FULL = 1;
 export const FRAME_DELTA = 2;
 /** Bytes before the body. */
@@ -70,7 +88,7 @@ export interface FeedEvent {
   readonly id: number;
   /** When it first happened, ms of the feed's clock. */
   readonly atMs: number;
-  readonly kind: "incident" | "restart" | "breaker" | "quorum" | "mesh";
+  readonly kind: "incident" | "restart" | "breaker" | "quorum" | "operation" | "mesh";
   readonly severity: "failure" | "warning" | "info";
   readonly title: string;
   /** An address or a worker; the first one, if there were several. */
@@ -80,7 +98,7 @@ export interface FeedEvent {
   readonly count: number;
   /** The repeats had more than one subject. */
   readonly isWidespread: boolean;
-  /** For a missed quorum: the ids under which `ended` lists the operation. */
+  /** For a missed quorum or a scheduled operation: the ids under which `ended` lists the operation. */
   readonly operationIds?: readonly string[];
 }
 
@@ -102,6 +120,7 @@ export interface FeedSample {
  *
  * - `hello` comes first.
  * - `status` and `kpis` come once a second, and so does `kinds` in a mesh that has any.
+ * - `health` comes every few seconds.
  * - `operations` comes with each frame of cells while any are in flight, and once more when none is left. It leaves out
  *   those that only wait for a distant T.
  * - `ended` first has all remembered operations, then each one as it ends.
@@ -110,6 +129,7 @@ export interface FeedSample {
 export interface FeedMessage {
   readonly hello?: FeedHello;
   readonly status?: unknown;
+  readonly health?: FeedHealth;
   readonly kpis?: unknown;
   readonly kinds?: FeedKinds;
   readonly operations?: readonly unknown[];
@@ -118,6 +138,13 @@ export interface FeedMessage {
   readonly samples?: readonly FeedSample[];
   readonly nowMs?: number;
 }
+
+/** The lines of `health` that are not ok. */
+export type FeedHealth = readonly {
+  readonly name: string;
+  readonly grade: "attention" | "critical";
+  readonly found: string;
+}[];
 
 /** The kinds at one moment, in ms of the mesh clock. */
 export interface FeedKinds {

@@ -2,9 +2,11 @@
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
+import { describeSkips } from "../../api/mesh/skip-counts.ts";
 import { BY_OPERATOR, type Incident } from "../../api/services/incident-api.ts";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { type FeedEvent, KEPT_PER_KIND } from "../dashboard/wire.ts";
+import { codeOf } from "../terminal/exit.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
 
 /** Equal events within this time of the first become one event with a count, ms. */
@@ -85,6 +87,7 @@ export class EventLog {
       detail: `${formatNumber(ready)} of ${formatNumber(addressed)} READY: ${reason}`,
       operationIds,
     }));
+    on("operationEnded", endOf);
     on("mode", ({ from, to }) => ({
       kind: "mesh",
       severity: to === "FULL" ? "info" : "warning",
@@ -154,4 +157,27 @@ function reportOf({ subject, error, decision }: Incident): Report {
 function firstLine(text: string): string {
   const [line] = text.slice(0, MAX_DETAIL_CHARACTERS + 1).split("\n", 1);
   return line.length > MAX_DETAIL_CHARACTERS ? `${line.slice(0, MAX_DETAIL_CHARACTERS)}…` : line;
+}
+
+/** The end of an operation that has waited for its T, which no caller on the page is told. */
+function endOf({ id, schedule, result, error }: MeshEvents["operationEnded"]): Report {
+  const about = { kind: "operation", subject: schedule ?? id, operationIds: [id] } as const;
+  if (result === undefined) {
+    const isCancelled = codeOf(error) === "MESH_CANCELLED";
+    if (isCancelled) return { ...about, severity: "info", title: "operation cancelled" };
+    return {
+      ...about,
+      severity: "failure",
+      title: "operation failed",
+      detail: error?.message ?? "",
+    };
+  }
+  const { status, ready, selected, skippedBy = {} } = result;
+  const skipped = describeSkips(skippedBy, formatNumber);
+  return {
+    ...about,
+    severity: ready === selected ? "info" : "warning",
+    title: `operation ended: ${status}`,
+    detail: `${formatNumber(ready)} of ${formatNumber(selected)} READY${skipped && `; skipped: ${skipped}`}`,
+  };
 }

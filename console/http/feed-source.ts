@@ -17,6 +17,8 @@ import { waitingOf } from "../reports/open-operations.ts";
 import { statusDocument } from "../reports/status.ts";
 import { toPlain } from "../terminal/plain.ts";
 import { EventLog } from "./event-log.ts";
+import { type FrozenCells, frozenCellsOf, markFrozen } from "./frozen-cells.ts";
+import { HealthSamples } from "./health-samples.ts";
 import { type LoadReading, LoadSamples, processUsage } from "./load-samples.ts";
 
 /** Interval between cell frames, ms. It grows in proportion for meshes above {@link CELLS_PER_FRAME} agents. */
@@ -48,6 +50,8 @@ export class FeedSource {
   readonly #cells = new Map<CellColumnName, Cells>();
   readonly events: EventLog;
   readonly #load = new LoadSamples();
+  readonly #health: HealthSamples;
+  #frozen: FrozenCells = [];
   #eventsSent = 0;
   readonly #timers: NodeJS.Timeout[] = [];
   #hadOpenOperations = false;
@@ -59,6 +63,7 @@ export class FeedSource {
     this.#mesh = mesh;
     this.#nowMs = nowMs;
     this.events = new EventLog(mesh, nowMs);
+    this.#health = new HealthSamples(mesh, nowMs);
   }
 
   /** Whether the mesh is being sampled. */
@@ -76,6 +81,9 @@ export class FeedSource {
       events: this.events.since(0),
       samples: this.#load.all,
     });
+    this.#frozen = frozenCellsOf(this.#mesh, status);
+    this.#health.hurry();
+    void this.#checkHealth();
     if (this.isLive) return;
     void this.#countKinds();
     this.#eventsSent = this.events.version;
@@ -112,9 +120,16 @@ export class FeedSource {
     });
   }
 
+  async #checkHealth(): Promise<void> {
+    const health = await this.#health.next();
+    if (health !== undefined) this.#broadcast({ health });
+  }
+
   #onSecond(): void {
     void this.#countKinds();
+    void this.#checkHealth();
     const status = this.#mesh.status();
+    this.#frozen = frozenCellsOf(this.#mesh, status);
     const sample = this.#load.add(this.#reading(status));
     const events = this.events.since(this.#eventsSent);
     this.#eventsSent = this.events.version;
@@ -150,6 +165,7 @@ export class FeedSource {
     const before = this.#cells.get(column);
     const current = before?.spare ?? new Uint8Array(agents);
     this.#mesh.live.cells(column, current);
+    markFrozen(current, column, this.#frozen);
     const sequence = ((before?.sequence ?? 0) + 1) >>> 0;
     const number = CELL_COLUMNS.indexOf(column);
     const delta = encodeFrame(number, sequence, current, before?.current);

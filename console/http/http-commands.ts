@@ -14,7 +14,10 @@ import {
   isServedRemotely,
   type MeshCommand,
 } from "../command/command.ts";
-import { runOnMesh } from "../command/line.ts";
+import { localLine, runOnMesh } from "../command/line.ts";
+import type { LaterResult } from "../command/mesh-connection.ts";
+import { ACTION_HEADER, type ActionAnswer } from "../dashboard/wire.ts";
+import { createStyle } from "../terminal/style.ts";
 import { jsonText } from "../terminal/text-width.ts";
 import {
   type Asked,
@@ -35,7 +38,7 @@ export const MAX_IN_FLIGHT = 64;
  *
  * POST takes the arguments as a JSON object and none in its query; GET takes a query, for read-only calls. A command
  * that ran but would exit with 1 has the header `mesh-failed: true`. Closing the connection cancels the command as
- * Ctrl-C does, and what has reached agents stays.
+ * Ctrl-C does, and what has reached agents stays. The dashboard's actions differ: see {@link ACTION_HEADER}.
  */
 export class HttpCommands {
   /** The commands that have a route. */
@@ -74,6 +77,8 @@ export class HttpCommands {
         throw new HttpError(405, "CONSOLE_METHOD", message, "method", { allow: "POST" });
       }
       await this.#limited(ended, async (abort) => {
+        if (request.headers[ACTION_HEADER] !== undefined)
+          return sendJson(response, 200, await this.#act(mesh, command, args, abort.signal, watch));
         response.once("close", () => {
           if (this.#ends.has(abort)) abort.abort(new Error("the client disconnected"));
         });
@@ -88,6 +93,28 @@ export class HttpCommands {
       if (response.headersSent) throw error;
       sendError(response, error, asked);
     }
+  }
+
+  async #act(
+    mesh: Mesh,
+    command: MeshCommand,
+    args: Readonly<Record<string, unknown>>,
+    signal: AbortSignal,
+    watch: CommandWatch | undefined,
+  ): Promise<ActionAnswer> {
+    // The feed reports how a scheduled operation ends.
+    const onLater = (later: LaterResult): void => void later.data.catch(() => {});
+    const connection = localLine(mesh, this.#commands, watch);
+    const data = await connection.call(
+      command.name,
+      args,
+      signal,
+      undefined,
+      undefined,
+      undefined,
+      onLater,
+    );
+    return { data, text: command.render(data, createStyle(false)), isFailed: command.failed(data) };
   }
 
   /** Runs a command for a caller that writes its own response, under the same concurrency limit. */

@@ -107,6 +107,8 @@ testWith("chromium")(
     await page.click("text=Cancel run…");
     await page.click("#dialog-confirm");
     await expect.poll(() => mesh.named.runs.list()).toEqual([]);
+    await page.locator("#dialog .outcome", { hasText: "is being cancelled" }).waitFor();
+    await page.click("#dialog-cancel");
     expect(await page.locator("main img").count()).toBe(0);
     await page.selectOption("#find-kind", "clerk");
     await page.click("#find button");

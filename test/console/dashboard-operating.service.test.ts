@@ -133,7 +133,7 @@ test("a restart resets the state only when that is chosen, and counts the affect
   await page.check("#restart-discard");
   await shoot("reset");
   await page.click("#dialog-confirm");
-  await reads("#dialog-body", /10 agents restarted.*--restore/);
+  await reads("#dialog-body", /10 agents restarted.*--restore/s);
   expect(await total()).toBe(0);
 });
 

@@ -144,8 +144,8 @@ describe("the page", () => {
 
   test("without the token, says what is required and shows no data", async () => {
     const page = await open(DESK, `${server.origin}/`);
-    await page.waitForSelector('[role="alert"]');
-    assert.match(await textOf(page, '[role="alert"]'), /needs the token: open the URL/);
+    await page.waitForSelector('main [role="alert"]');
+    assert.match(await textOf(page, 'main [role="alert"]'), /needs the token: open the URL/);
     assert.equal(await page.locator("#status").count(), 0);
   });
 
@@ -294,6 +294,7 @@ describe("a cascade", () => {
     await page.keyboard.press("Escape");
     assert.equal(mesh.live.endedCount, before);
     await page.click("#cascade");
+    await page.fill("[name=message]", "null");
     await page.click("#dialog-confirm");
     await page.waitForSelector('#columns [aria-checked="true"] >> text=Operation');
     await page.waitForSelector("#operation .chart");

@@ -141,7 +141,7 @@ test("the first operator enrols from the dashboard, signs a destructive action, 
   fake.status_ = { frozen: [{ scope: "all" }] } as never;
   await page.click("#thaw");
   await page.click("#dialog-confirm");
-  await reads("#dialog-body", /thawed: 24 agents resumed/);
+  await reads("#dialog-body", /MESH THAWED\s+24 agents resumed/);
   assert.deepEqual(fake.calls, ["thaw"]);
   await page.click("#dialog-cancel");
 

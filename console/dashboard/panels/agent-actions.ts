@@ -1,11 +1,11 @@
-/** Restart and route-around on the agent panel. Each asks first, and is offered only to roles that may do it. */
+/** Restart, route-around and heal on the agent panel. Each asks first, and is offered only to roles that may do it. */
 
 import { radiusOf } from "../acts.ts";
 import { isName } from "../address-search.ts";
-import { ask } from "../ask-dialog.ts";
+import { ask, type Outcome } from "../ask-dialog.ts";
 import { byId, commandLine, element, labelled, paragraph } from "../dom.ts";
 import type { DashboardSession } from "../session.ts";
-import { count } from "../words.ts";
+import { ACTION_HEADER, type ActionAnswer } from "../wire.ts";
 
 /** An entry of `route list`. */
 export interface AvoidedRoute {
@@ -14,8 +14,6 @@ export interface AvoidedRoute {
   readonly reason?: string;
   readonly conflictId?: string;
 }
-
-type Restarted = { readonly restarted: number; readonly resetId?: string };
 
 /** An address as one word of a command line. */
 function quoted(address: string): string {
@@ -26,11 +24,13 @@ function quoted(address: string): string {
 export function showActions(
   session: DashboardSession,
   address: string,
+  isRegion: boolean,
   routes: readonly AvoidedRoute[],
   onChange: () => void,
 ): void {
   const restart = byId("agent-restart");
   const route = byId("agent-route");
+  const heal = byId("agent-heal");
   // `route allow` removes only the operator's own entry for exactly this address.
   const isAvoided = routes.some(
     ({ target, capability, conflictId }) =>
@@ -44,12 +44,33 @@ export function showActions(
     !(isName(address) ? !address.endsWith(":*") : !/^(orchestrator$|spawned-)/.test(address));
   route.textContent = isAvoided ? "Restore routing…" : "Route around…";
   route.onclick = () => (isAvoided ? askAllow(address) : askAvoid(address));
-  byId("agent-actions").hidden = address === "orchestrator" || (restart.hidden && route.hidden);
+  heal.hidden = !isRegion || !session.mayRun("heal");
+  heal.onclick = () => askHeal();
+  byId("agent-actions").hidden =
+    address === "orchestrator" || (restart.hidden && route.hidden && heal.hidden);
+
+  function askHeal(): void {
+    const plan = element("pre", { role: "status", tabindex: 0 }, "…");
+    session
+      .run<ActionAnswer>("heal", { target: address, dryRun: true }, { [ACTION_HEADER]: "1" })
+      .then(
+        ({ text }) => text,
+        (error: Error) => error.message,
+      )
+      .then((text) => plan.replaceChildren(text));
+    ask({
+      title: `Heal ${address}?`,
+      confirm: "Heal",
+      body: [plan, commandLine(`heal ${quoted(address)}`)],
+      act: () => run("heal", { target: address }),
+    });
+  }
 
   function askRestart(): void {
     const discard = element("input", { type: "checkbox", id: "restart-discard" });
     const effect = element("p", { role: "status" });
     const typed = element("code", {});
+    const label = (): string => (discard.checked ? "Reset state and restart" : "Restart");
     const describe = (): void => {
       effect.className = discard.checked ? "bad" : "";
       effect.textContent = discard.checked
@@ -58,25 +79,24 @@ export function showActions(
       typed.textContent = `restart ${quoted(address)}${discard.checked ? " --reset" : ""}`;
       const confirm = byId("dialog-confirm");
       confirm.className = discard.checked ? "danger" : "primary";
-      confirm.textContent = discard.checked ? "Reset state and restart" : "Restart";
+      confirm.textContent = label();
     };
     discard.addEventListener("change", describe);
     ask({
       title: `Restart ${address}?`,
-      confirm: "Restart",
+      get confirm() {
+        return label();
+      },
+      get danger() {
+        return discard.checked;
+      },
       body: [
         effect,
         element("label", { class: "check" }, discard, "Reset the stored state"),
         radiusOf(session, "restart", { address }),
         paragraph(typed),
       ],
-      act: async () => {
-        const args = discard.checked ? { address, reset: true } : { address };
-        const { restarted, resetId } = await run<Restarted>("restart", args);
-        const done = `${address}: ${count(restarted)} ${restarted === 1 ? "agent" : "agents"} restarted`;
-        if (resetId === undefined) return done;
-        return `${done}. To restore the state, run: restart ${quoted(address)} --restore ${resetId}`;
-      },
+      act: () => run("restart", discard.checked ? { address, reset: true } : { address }),
     });
     describe();
   }
@@ -95,10 +115,9 @@ export function showActions(
         radiusOf(session, "route", { action: "avoid", target }),
         commandLine(`route avoid ${quoted(target)}`),
       ],
-      act: async () => {
+      act: () => {
         const why = reason.value.trim();
-        await run("route", { action: "avoid", target, ...(why !== "" && { reason: why }) });
-        return `Traffic now avoids ${target}`;
+        return run("route", { action: "avoid", target, ...(why !== "" && { reason: why }) });
       },
     });
   }
@@ -109,23 +128,14 @@ export function showActions(
       confirm: "Restore routing",
       body: [
         paragraph("Operations, delegations and selections include it again."),
+        radiusOf(session, "route", { action: "allow", target }),
         commandLine(`route allow ${quoted(target)}`),
       ],
-      act: async () => {
-        const args = { action: "allow", target };
-        const { heldFor } = await run<{ heldFor?: string }>("route", args);
-        if (heldFor === undefined) return `Routing entry for ${target} removed`;
-        throw new Error(`${target} stays excluded until conflict ${heldFor} is resolved`);
-      },
+      act: () => run("route", { action: "allow", target }),
     });
   }
 
-  async function run<Result>(
-    command: string,
-    args: Readonly<Record<string, unknown>>,
-  ): Promise<Result> {
-    const result = await session.run<Result>(command, args);
-    onChange();
-    return result;
+  function run(command: string, args: Readonly<Record<string, unknown>>): Promise<Outcome> {
+    return session.act(command, args).finally(onChange);
   }
 }

@@ -1,10 +1,13 @@
 /** The panel of one agent: its `inspect` result, refreshed while the panel is open. */
 
-import { byId, element, fill, note } from "../dom.ts";
+import { byId, element, fill, link, note, reveal } from "../dom.ts";
+import { regionsAbove } from "../layout.ts";
+import { isStale } from "../link-state.ts";
 import type { DashboardSession } from "../session.ts";
 import { count, milliseconds, share, signedMilliseconds } from "../words.ts";
 import { type AvoidedRoute, showActions } from "./agent-actions.ts";
 import { type AgentDetails, detailsOf } from "./agent-details.ts";
+import { type RegionPage, regionDetails } from "./region-details.ts";
 
 const REFRESH_MS = 1_000;
 
@@ -20,6 +23,8 @@ interface Inspection {
     };
   };
   readonly kind: string;
+  /** The freezes that pause it; absent if there are none. */
+  readonly frozen?: readonly unknown[];
   readonly health?: {
     readonly downReason?: string;
     readonly probeStatus?: number;
@@ -42,6 +47,7 @@ interface Inspection {
   readonly impedance: {
     readonly agentClass: string;
     readonly sectorId: string;
+    readonly clusterId: string;
     readonly isUnclassified?: true;
     readonly isMeasured?: boolean;
     readonly isProcessingMeasured?: boolean;
@@ -72,6 +78,7 @@ interface Inspection {
 /** Returns a function that shows an agent, a cluster or a sector in place of the previous one, and focuses the panel. */
 export function agentPanel(
   session: DashboardSession,
+  page: RegionPage,
   onClose: () => void,
 ): (address: string) => void {
   const panel = byId("agent-panel");
@@ -82,6 +89,8 @@ export function agentPanel(
   let timer = 0;
   /** Numbers the refreshes, so that a late answer to an older one is dropped. */
   let latest = 0;
+  /** The panel has been opened, and has no content yet. */
+  let isNew = false;
 
   function close(): void {
     shown = undefined;
@@ -94,6 +103,7 @@ export function agentPanel(
 
   function showInstead(notice: HTMLElement): void {
     byId("agent-actions").hidden = true;
+    fill(byId("agent-up"));
     fill(byId("agent"), notice);
   }
 
@@ -101,18 +111,28 @@ export function agentPanel(
     clearTimeout(timer);
     const address = shown;
     if (address === undefined || document.hidden) return;
+    if (isStale()) {
+      timer = window.setTimeout(refresh, REFRESH_MS);
+      return;
+    }
     const mine = ++latest;
     try {
       const [found, { routes }] = await Promise.all([
         session.look<Inspection>("inspect", { address }),
         session.look<{ routes: readonly AvoidedRoute[] }>("route"),
       ]);
+      const isRegion = (found.cluster ?? found.sector) !== undefined && !isAgent(found);
+      const details = isRegion ? await regionDetails(session, found.address, page) : [];
       if (mine !== latest) return;
       // A cell of the map stands for the named agent that is in it now; the panel stays with that agent.
       shown = found.named === undefined ? address : found.address;
       byId("agent-title").textContent = shown;
-      fill(byId("agent"), ...routingNotes(shown, found, routes), ...contentOf(found));
-      showActions(session, shown, routes, refresh);
+      fill(byId("agent-up"), ...regionsOf(found, page).map((region) => link(region, page.open)));
+      fill(byId("agent"), ...routingNotes(shown, found, routes), ...contentOf(found, details));
+      showActions(session, shown, isRegion, routes, refresh);
+      // With its content it may reach beyond the screen. The focus shows that the user has not moved on.
+      if (isNew && document.activeElement === panel && found.named === undefined) reveal(panel);
+      isNew = false;
     } catch (error) {
       if (mine !== latest) return;
       showInstead(note("bad", (error as Error).message));
@@ -125,15 +145,27 @@ export function agentPanel(
   document.addEventListener("visibilitychange", refresh);
   return (address) => {
     shown = address;
-    opener = document.activeElement as HTMLElement | null;
+    isNew = true;
+    if (!panel.contains(document.activeElement))
+      opener = document.activeElement as HTMLElement | null;
     // Nothing of the previous address may stay under the new title, least of all its buttons.
     showInstead(note("empty", "Loading…"));
     byId("agent-title").textContent = address;
     panel.hidden = false;
     panel.focus({ preventScroll: true });
-    panel.scrollIntoView({ block: "nearest" });
+    reveal(panel);
     void refresh();
   };
+}
+
+function isAgent({ kind }: Inspection): boolean {
+  return kind === "agent" || kind === "spawned";
+}
+
+/** The sector and cluster above it. A named agent has them only while it is in memory. */
+function regionsOf({ address, named, impedance }: Inspection, { size }: RegionPage): string[] {
+  if (named === undefined) return regionsAbove(size, address);
+  return named.active ? [impedance.sectorId, impedance.clusterId].filter(Boolean) : [];
 }
 
 /** One line for each routing entry that covers the address: its own, its cluster's, its sector's or its class's. */
@@ -153,22 +185,22 @@ function routingNotes(
   });
 }
 
-function contentOf(found: Inspection): HTMLElement[] {
-  const { kind, state, incidents, named } = found;
-  const isAgent = kind === "agent" || kind === "spawned";
+function contentOf(found: Inspection, details: readonly HTMLElement[]): HTMLElement[] {
+  const { state, incidents, named } = found;
   const list = element("dl", {});
-  for (const [name, value] of isAgent ? agentFacts(found) : groupFacts(found)) {
+  for (const [name, value] of isAgent(found) ? agentFacts(found) : groupFacts(found)) {
     list.append(element("dt", {}, name), element("dd", {}, value));
   }
-  const parts: HTMLElement[] = [list];
-  if (isAgent) {
+  const parts: HTMLElement[] = [list, ...details];
+  if (isAgent(found)) {
     const own = state.value ?? `unavailable: ${state.unavailable ?? "unknown"}`;
     const printed = element("pre", { "aria-label": "Its own state", tabindex: "0" }, own);
     // A named agent's data matters more than its measurements.
     if (named === undefined) parts.push(printed);
     else parts.unshift(printed, ...detailsOf(named), element("h3", {}, "Runtime"));
   }
-  for (const { error, decision } of incidents.slice(0, 3)) {
+  // The details of a region have the errors with their agents.
+  for (const { error, decision } of details.length > 0 ? [] : incidents.slice(0, 3)) {
     const [first] = error.split("\n");
     parts.push(note("caption", `${first} → ${decision}`));
   }
@@ -176,17 +208,26 @@ function contentOf(found: Inspection): HTMLElement[] {
 }
 
 /** A cluster or a sector is described by its agents, not by the row of its lead or coordinator. */
-function groupFacts({ worker, cluster, sector }: Inspection): string[][] {
+function groupFacts({ worker, cluster, sector, frozen }: Inspection): string[][] {
   const group = cluster ?? sector;
   if (group === undefined) return [["worker", worker]];
   const active = cluster?.activeCount ?? sector?.activeAgents;
   const total = cluster?.agentCount ?? sector?.totalAgents;
   return [
+    ...(frozen === undefined ? [] : [["state", "frozen"]]),
     ["worker", worker],
-    ["agents", `${count(active)} of ${count(total)} active`],
+    ["agents", `${count(active)} of ${count(total)} ${frozen === undefined ? "active" : "frozen"}`],
     ["mean impedance", `${count(group.meanImpedance)} of 1,000`],
     ["slowest", (cluster === undefined ? sector?.sickestCluster : cluster.slowestAgent) ?? "–"],
   ];
+}
+
+/** An agent that is down stays so after a thaw, so its state says both. */
+function stateOf({ impedance, frozen }: Inspection): string {
+  const { isUnprobed, containerState = "unknown", operationalState } = impedance;
+  const state = isUnprobed ? containerState : operationalState;
+  if (frozen === undefined) return state;
+  return state === "active" ? "frozen" : `frozen, ${state}`;
 }
 
 function agentFacts(found: Inspection): string[][] {
@@ -206,10 +247,7 @@ function agentFacts(found: Inspection): string[][] {
   const { downReason, lastError, probeStatus } = found.health ?? {};
   const offset = clock && `${signedMilliseconds(clock.offsetMs)} ± ${milliseconds(clock.boundMs)}`;
   return [
-    [
-      "state",
-      impedance.isUnprobed ? (impedance.containerState ?? "unknown") : impedance.operationalState,
-    ],
+    ["state", stateOf(found)],
     ...(downReason === undefined ? [] : [["down", downReason]]),
     ...(lastError === undefined ? [] : [["last error", lastError.message]]),
     ...(probeStatus === undefined ? [] : [["probe status", `${probeStatus}`]]),

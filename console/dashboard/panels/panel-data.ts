@@ -1,5 +1,5 @@
 /** The data of one named agent: its state as a tree, its tables by pages, its schedule and its runs. */
-import { button, byId, type Content, element, errorNote, note } from "../dom.ts";
+import { button, byId, type Content, element, errorNote, note, reveal } from "../dom.ts";
 import type { DashboardSession } from "../session.ts";
 import { table } from "../tables.ts";
 import { type AgentDetails, scheduleOf } from "./agent-details.ts";
@@ -119,17 +119,17 @@ export function openData(
     ];
   }
 
-  return function show(agent) {
+  return (agent) => {
     const title = element("h2", {}, `Data of ${agent}`);
     const close = button("Close", () => byId("data").replaceChildren());
-    const header = element(
-      "header",
-      {},
-      title,
-      button("Refresh", () => show(agent)),
-      close,
-    );
-    byId("data").replaceChildren(header, loading(contentOf(agent)));
-    header.scrollIntoView({ block: "nearest" });
+    const body = element("div", {}, loading(contentOf(agent)));
+    const refresh = (): void => {
+      // The page must not shrink while the data is read, or it would scroll.
+      body.style.minHeight = `${body.offsetHeight}px`;
+      body.replaceChildren(loading(contentOf(agent)));
+    };
+    const header = element("header", {}, title, button("Refresh", refresh), close);
+    byId("data").replaceChildren(header, body);
+    reveal(header);
   };
 }

@@ -51,22 +51,18 @@ function show(target: HTMLElement, { total, online, devices }: DeviceList): void
     return;
   }
   const more = total - devices.length;
-  const focused = (document.activeElement as HTMLElement | null)?.dataset.address;
   fill(
     target,
     table(["name", "presence", "latency", "clock offset"], devices.map(row), 2),
     more > 0 ? note("caption", `${count(more)} more; search for one by its name.`) : undefined,
   );
-  // The figures change at each refresh, which replaces the rows.
-  for (const button of target.querySelectorAll("button"))
-    if (button.dataset.address === focused) button.focus({ preventScroll: true });
 }
 
 function row({ address, presence, latencyMs, offsetMs }: Device): HTMLElement {
   const name = element("button", { type: "button", "data-address": address }, address);
   return element(
     "tr",
-    {},
+    { "data-key": address },
     element("td", {}, name),
     element("td", presence === "online" ? {} : { class: "bad" }, presence),
     element("td", { class: "n" }, milliseconds(latencyMs)),

@@ -8,6 +8,14 @@ import { clockTime, count } from "../words.ts";
 /** A sign as well as a colour, and a word for screen readers. */
 const SIGNS = { failure: "✕", warning: "▲", info: "●" } as const;
 
+/** What is known of an operation besides its counts. */
+export interface OperationRemarks {
+  /** Why it missed its quorum, if it did. */
+  readonly missedQuorum: string | undefined;
+  /** The result of one that has waited for its T, with the reasons for which agents were skipped. */
+  readonly result: string | undefined;
+}
+
 /** Shows events. Rows are added and updated in place, so focus and scroll position survive. */
 export class EventsPanel {
   /** Once it is known: which subjects are names of its tree. */
@@ -44,12 +52,15 @@ export class EventsPanel {
     this.#applyFilter();
   }
 
-  /** Why an operation missed its quorum; undefined when no event says that it did. */
-  missedQuorum(operationId: string): string | undefined {
-    for (const { event } of this.#rows.values()) {
-      if (event.operationIds?.includes(operationId)) return event.detail;
-    }
-    return undefined;
+  /** What the events say about an operation. */
+  remarksOn(operationId: string): OperationRemarks {
+    const about = [...this.#rows.values()]
+      .map(({ event }) => event)
+      .filter(({ operationIds }) => operationIds?.includes(operationId));
+    return {
+      missedQuorum: about.findLast(({ kind }) => kind === "quorum")?.detail,
+      result: about.findLast(({ kind }) => kind === "operation")?.detail,
+    };
   }
 
   #prepend({ severity, kind, atMs, title, subject, detail }: FeedEvent): HTMLElement {

@@ -1,5 +1,5 @@
 /** The form that finds named agents by their index fields. */
-import { button, byId, type Content, element, errorNote, fill, note } from "../dom.ts";
+import { button, byId, type Content, element, errorNote, fill, note, reveal } from "../dom.ts";
 import type { DashboardSession } from "../session.ts";
 import { table } from "../tables.ts";
 import type { FeedHello } from "../wire.ts";
@@ -81,12 +81,15 @@ export function openFind(
         turn("Next", on, hasMore),
       );
     };
-    fill(target, note("empty", "Searching…"));
+    // A page that is being turned stays, and so does the focus on its button.
+    if (!target.contains(document.activeElement)) fill(target, note("empty", "Searching…"));
     const content = await read(starts.at(-1)).then(
       (found) => [pager(found), results(found, open)],
       (error: Error) => [errorNote(error.message)],
     );
-    if (mine === latest) fill(target, ...content);
+    if (mine !== latest) return;
+    fill(target, ...content);
+    reveal(target);
   };
   select.replaceChildren(...kinds.map(({ name }) => element("option", {}, name)));
   select.value = (kinds.find(({ fields }) => fields !== undefined) ?? kinds[0]).name;

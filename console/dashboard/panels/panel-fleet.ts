@@ -140,14 +140,9 @@ function show(
   byId("fleet-title").textContent = isCut
     ? `Fleet (the worst ${count(MAX_LISTED)}, of which ${count(down)} down)`
     : `Fleet (${count(known.length - down)} of ${count(listed.length - stopped)} up)`;
-  const focused = (document.activeElement as HTMLElement | null)?.dataset.address;
-  const hadFocus = target.contains(document.activeElement);
   const rows = listed.map((member) => row(member, nowMs, stripOf));
   const words = ["name", "state", "since", ...(stripOf ? ["last 24 hours"] : []), "last error"];
   fill(target, table([...words, ...FIGURES], rows, words.length), caption);
-  // The figures change at each refresh, which replaces the rows.
-  for (const button of hadFocus ? target.querySelectorAll("button") : [])
-    if (button.dataset.address === focused) button.focus({ preventScroll: true });
 }
 
 function row(member: Member, nowMs: number, stripOf: StripOf | undefined): HTMLElement {
@@ -169,7 +164,7 @@ function row(member: Member, nowMs: number, stripOf: StripOf | undefined): HTMLE
     element("td", { class: "n" }, milliseconds(isMeasured && downReason === undefined ? ms : null));
   return element(
     "tr",
-    {},
+    { "data-key": agentId },
     element("td", {}, name),
     element("td", { class: tone }, [state, ...remarks].filter(Boolean).join(", ")),
     element("td", { title: clockTime(stateSinceMs, nowMs) }, ago(stateSinceMs)),

@@ -1,13 +1,29 @@
 /** The conflicts, quarantine and inbox panels. Each lists the output of its command, if the mesh has it. */
 
+import { radiusOf } from "../acts.ts";
 import { ask } from "../ask-dialog.ts";
-import { button, byId, commandLine, element, fill, labelled, note } from "../dom.ts";
-import { type CommandEntry, type DashboardSession, poll } from "../session.ts";
+import {
+  button,
+  byId,
+  type Content,
+  commandLine,
+  element,
+  fill,
+  labelled,
+  note,
+  paragraph,
+} from "../dom.ts";
+import { type DashboardSession, poll } from "../session.ts";
 import { capitalized, count } from "../words.ts";
+import { askResolve, type Conflict } from "./conflict-dialog.ts";
 
 const REFRESH_MS = 3_000;
-const LISTED = 20;
+/** Rows at first, and the rows that "Show more" adds. */
+const FIRST_ROWS = 20;
+const MORE_ROWS = 100;
 const SAMPLE_CHARACTERS = 120;
+const REVIEW =
+  "Approval accepts the received value, and denial keeps the expected one. Under Conflicts, resolve shows both.";
 
 /** One row of any of the lists. */
 interface Entry {
@@ -15,132 +31,211 @@ interface Entry {
   readonly title: string;
   readonly details: readonly string[];
   readonly isUrgent: boolean;
-  readonly actions: readonly string[];
+  /** What the user may do with it, by the word on its button. */
+  readonly actions: Readonly<Record<string, () => void>>;
 }
 
-/** The results of the three commands, which have one of these members each. */
-interface Listed {
-  readonly items: readonly {
-    readonly itemId: string;
-    readonly kind: string;
-    readonly text: string;
-    readonly about: unknown;
-    readonly state: string;
-    readonly overdue: boolean;
-  }[];
-  readonly conflicts: readonly {
-    readonly state: string;
-    readonly record: {
-      readonly conflictId: string;
-      readonly type: string;
-      readonly agent: string;
-      readonly priority: number;
-    };
-  }[];
-  readonly held: readonly { readonly conflictId: string; readonly bytes: number }[];
+/** The first rows of a list. */
+interface Listing {
+  readonly entries: readonly Entry[];
+  /** The number of rows without a limit. */
+  readonly total: number;
+  /** The count in the title, if that is not `total`. */
+  readonly summary?: string;
+  /** A button for the whole list. */
+  readonly tool?: Content;
 }
 
-const PANELS = [
-  { name: "inbox", empty: "No pending approvals or questions.", entriesOf: inboxEntries },
-  { name: "conflicts", empty: "No open conflicts.", entriesOf: conflictEntries },
-  { name: "quarantine", empty: "Nothing is quarantined.", entriesOf: quarantineEntries },
+/** Makes the function that reads a list. `refresh` reads and shows it again. */
+type Source = (
+  session: DashboardSession,
+  refresh: () => unknown,
+) => (limit: number) => Promise<Listing>;
+
+interface InboxItem {
+  readonly itemId: string;
+  readonly kind: string;
+  readonly text: string;
+  readonly about: unknown;
+  readonly overdue: boolean;
+}
+
+const PANELS: readonly { name: string; empty: string; source: Source }[] = [
+  { name: "inbox", empty: "No pending approvals or questions.", source: inboxSource },
+  { name: "conflicts", empty: "No open conflicts.", source: conflictSource },
+  { name: "quarantine", empty: "Nothing is quarantined.", source: quarantineSource },
 ];
 
 /** Shows the panels whose commands this mesh has, and refreshes them while the page is visible. */
 export function openLists(session: DashboardSession): void {
-  for (const { name, empty, entriesOf } of PANELS) {
-    const command = session.commandNamed(name);
-    if (command === undefined) continue;
+  for (const { name, empty, source } of PANELS) {
+    if (session.commandNamed(name) === undefined) continue;
     const target = byId(name);
     target.closest("section")?.removeAttribute("hidden");
-    const onAction = (action: string, id: string): void =>
-      askAction(command, action, id, session, refresh);
+    let limit = FIRST_ROWS;
+    /** Numbers the refreshes, so that a late answer to an older one is dropped. */
+    let latest = 0;
+    const showMore = (): void => {
+      limit += MORE_ROWS;
+      void refresh();
+    };
+    const show = ({ entries, total, summary = count(total), tool }: Listing): void => {
+      byId(`${name}-title`).textContent = capitalized(name) + (total === 0 ? "" : ` (${summary})`);
+      const more = `Show more (${count(entries.length)} of ${count(total)})`;
+      fill(
+        target,
+        total === 0 ? note("empty", empty) : element("ul", { class: "list" }, ...entries.map(row)),
+        element(
+          "div",
+          { class: "acts" },
+          entries.length < total ? button(more, showMore, { "data-key": "more" }) : undefined,
+          tool,
+        ),
+      );
+    };
     const refresh = async (): Promise<void> => {
+      const mine = ++latest;
       try {
-        const entries = entriesOf(await session.look<Listed>(name));
-        const size = entries.length === 0 ? "" : ` (${count(entries.length)})`;
-        byId(`${name}-title`).textContent = capitalized(name) + size;
-        const rows = entries.slice(0, LISTED).map((entry) => row(entry, onAction));
-        fill(
-          target,
-          rows.length === 0 ? note("empty", empty) : element("ul", { class: "list" }, ...rows),
-        );
+        const listing = await read(limit);
+        if (mine === latest) show(listing);
       } catch (error) {
-        fill(target, note("bad", (error as Error).message));
+        if (mine === latest) fill(target, note("bad", (error as Error).message));
       }
     };
+    const read = source(session, refresh);
     poll(REFRESH_MS, refresh);
   }
 }
 
-function row(entry: Entry, onAction: (action: string, id: string) => void): HTMLElement {
-  const { id, title, details, isUrgent, actions } = entry;
-  const buttons = actions.map((action) => {
-    const attributes = { "data-action": action, "data-id": id, "aria-label": `${action} ${title}` };
-    return button(action, () => onAction(action, id), attributes);
-  });
+function row({ id, title, details, isUrgent, actions }: Entry): HTMLElement {
+  const buttons = Object.entries(actions).map(([action, onClick]) =>
+    button(action, onClick, { "data-action": action, "aria-label": `${action} ${title}` }),
+  );
   const head = element("span", { class: `what ${isUrgent ? "bad" : ""}` }, title);
   return element(
     "li",
-    {},
+    { "data-key": id },
     element("div", { class: "row" }, head),
     element("div", { class: "caption what" }, details.filter(Boolean).join(" · ")),
     buttons.length === 0 ? undefined : element("div", { class: "acts" }, ...buttons),
   );
 }
 
-function askAction(
-  command: CommandEntry,
-  action: string,
-  id: string,
-  session: DashboardSession,
-  refresh: () => Promise<void>,
-): void {
-  const takesComment = "comment" in (command.arguments.properties ?? {});
-  const input = element("input", { type: "text", "aria-label": "comment" });
-  const typed = `${command.name} ${action} ${id}`;
-  ask({
-    title: `${capitalized(action)}?`,
-    confirm: action,
-    danger: action === "deny" || action === "discard",
-    body: [commandLine(typed), takesComment ? labelled("comment", input) : undefined],
-    act: async () => {
-      const said = input.value.trim() !== "" && { comment: input.value };
-      await session.run(command.name, { action, id, ...said, by: "dashboard" });
-      await refresh();
-      return `${typed}: done`;
-    },
+function inboxSource(session: DashboardSession, refresh: () => unknown): ReturnType<Source> {
+  const askAction = ({ itemId: id, kind, text }: InboxItem, action: string): void => {
+    const input = element("input", { type: "text", "aria-label": "comment" });
+    ask({
+      title: `${capitalized(action)}?`,
+      confirm: capitalized(action),
+      danger: action === "deny",
+      body: [
+        paragraph(text),
+        kind === "conflict-review" ? note("quiet", REVIEW) : undefined,
+        labelled("comment", input),
+        commandLine(`inbox ${action} ${id}`),
+      ],
+      act: () => {
+        const said = input.value.trim() !== "" && { comment: input.value };
+        return session.act("inbox", { action, id, ...said }).finally(refresh);
+      },
+    });
+  };
+  const actions = session.may("inbox", "operate") ? ["approve", "deny", "comment"] : [];
+  return async (limit) => {
+    const { items } = await session.look<{ items: readonly InboxItem[] }>("inbox");
+    const entries = items.slice(0, limit).map((item) => ({
+      id: item.itemId,
+      title: item.text,
+      details: [item.kind, item.overdue ? "overdue" : "", sample(item.about ?? "")],
+      isUrgent: item.overdue,
+      actions: Object.fromEntries(actions.map((action) => [action, () => askAction(item, action)])),
+    }));
+    return { entries, total: items.length };
+  };
+}
+
+/** First the conflicts that wait for a person, then those that wait for their strategy, and on request the others. */
+function conflictSource(session: DashboardSession, refresh: () => unknown): ReturnType<Source> {
+  let hasResolved = false;
+  const toggle = (): void => {
+    hasResolved = !hasResolved;
+    refresh();
+  };
+  const entryOf = (conflict: Conflict): Entry => {
+    const { state, record, resolution } = conflict;
+    const isOpen = state !== "resolved";
+    const end = `resolved by ${resolution?.by}: ${resolution?.outcome}`;
+    const mayResolve = isOpen && session.may("conflicts", "operate");
+    return {
+      id: record.conflictId,
+      title: `${record.type}  ${record.agent}`,
+      details: [`priority ${record.priority}`, isOpen ? state : end, record.conflictId],
+      isUrgent: record.priority >= 3 && isOpen,
+      actions: mayResolve ? { resolve: () => askResolve(session, conflict, refresh) } : {},
+    };
+  };
+  return async (limit) => {
+    const lists = await Promise.all(
+      ["review", "open", ...(hasResolved ? ["resolved"] : [])].map((state) =>
+        session.look<{ conflicts: Conflict[]; total: number }>("conflicts", { state, limit }),
+      ),
+    );
+    const open = lists[0].total + lists[1].total;
+    const resolved = lists[2]?.total ?? 0;
+    const entries = lists.flatMap(({ conflicts }) => conflicts).slice(0, limit);
+    return {
+      entries: entries.map(entryOf),
+      total: open + resolved,
+      summary: `${count(open)} open${hasResolved ? `, ${count(resolved)} resolved` : ""}`,
+      tool: button(hasResolved ? "Hide resolved" : "Show resolved", toggle),
+    };
+  };
+}
+
+function quarantineSource(session: DashboardSession, refresh: () => unknown): ReturnType<Source> {
+  const askAction = (title: string, effect: string, action: string, id: string, more = {}): void =>
+    ask({
+      title,
+      confirm: capitalized(action),
+      danger: action === "discard",
+      body: [
+        paragraph(effect),
+        radiusOf(session, "quarantine", { action, id, ...more }),
+        commandLine(`quarantine ${action} ${id}${"andOlder" in more ? " --and-older" : ""}`),
+      ],
+      act: () => session.act("quarantine", { action, id, ...more }).finally(refresh),
+    });
+  const deleted =
+    "The data is deleted, and the conflict log keeps its record. This cannot be undone.";
+  const released = "A message is sent to its agent again. Other data is shown here, once.";
+  const mayDiscard = session.may("quarantine", "admin");
+  const actionsOf = (id: string): Entry["actions"] => ({
+    ...(session.may("quarantine", "operate") && {
+      release: () => askAction("Release?", released, "release", id),
+    }),
+    ...(mayDiscard && { discard: () => askAction("Discard?", deleted, "discard", id) }),
   });
-}
-
-function inboxEntries({ items }: Listed): Entry[] {
-  return items.map(({ itemId, kind, text, about, state, overdue }) => ({
-    id: itemId,
-    title: text,
-    details: [kind, overdue ? "overdue" : "", sample(about ?? "")],
-    isUrgent: overdue,
-    actions: state === "open" ? ["approve", "deny", "comment"] : [],
-  }));
-}
-
-function conflictEntries({ conflicts }: Listed): Entry[] {
-  return conflicts.map(({ state, record: { conflictId, type, agent, priority } }) => ({
-    id: conflictId,
-    title: `${type}  ${agent}`,
-    details: [`priority ${priority}`, state, conflictId],
-    isUrgent: priority >= 3 && state !== "resolved",
-    actions: state === "resolved" ? [] : ["resolve"],
-  }));
-}
-
-function quarantineEntries({ held }: Listed): Entry[] {
-  return held.map(({ conflictId, bytes }) => ({
-    id: conflictId,
-    title: conflictId,
-    details: [`${count(bytes)} bytes`],
-    isUrgent: false,
-    actions: ["release", "discard"],
-  }));
+  return async (limit) => {
+    const { held, total } = await session.look<{
+      held: readonly { readonly conflictId: string; readonly bytes: number }[];
+      total: number;
+    }>("quarantine", { limit });
+    const entries = held.map(({ conflictId: id, bytes }) => ({
+      id,
+      title: id,
+      details: [`${count(bytes)} bytes`],
+      isUrgent: false,
+      actions: actionsOf(id),
+    }));
+    const all = `Discard all ${count(total)}`;
+    const askAll = (): void =>
+      askAction(`${all}?`, deleted, "discard", held[0].conflictId, { andOlder: true });
+    return {
+      entries,
+      total,
+      tool: mayDiscard && total > 1 ? button(`${all}…`, askAll) : undefined,
+    };
+  };
 }
 
 function sample(value: unknown): string {

@@ -3,6 +3,7 @@ import { byId, element, fill, note } from "../dom.ts";
 import type { Moments, Operation, Quantiles } from "../model.ts";
 import { count, duration, milliseconds, share } from "../words.ts";
 import { momentsChart } from "./moments-chart.ts";
+import type { OperationRemarks } from "./panel-events.ts";
 import type { Travel } from "./travel-chart.ts";
 
 /** Descriptions of the ways in which an operation can end badly. */
@@ -15,15 +16,12 @@ const ENDS = {
 
 const PARTS = ["acted", "ready", "conflict", "failed", "sent", "planned", "skipped"] as const;
 
-/**
- * Shows an operation as of `nowMs` on the mesh's clock, or a placeholder when there is none. `missedQuorum` says why
- * it failed, if it did.
- */
+/** Shows an operation as of `nowMs` on the mesh's clock, or a placeholder when there is none. */
 export function showOperation(
   operation: Operation | undefined,
   nowMs: number,
   travel: Travel,
-  missedQuorum?: string,
+  remarks?: OperationRemarks,
 ): void {
   const target = byId("operation");
   if (operation === undefined) {
@@ -35,9 +33,10 @@ export function showOperation(
   const width = target.clientWidth || 600;
   fill(
     target,
-    head(operation, nowMs, missedQuorum),
+    head(operation, nowMs, remarks?.missedQuorum),
     tiers(operation),
     counts(operation),
+    operation.agents.skipped > 0 && remarks?.result ? note("caption", remarks.result) : undefined,
     moments === undefined ? travel.chart(operation, width) : momentsChart(moments, width),
     moments === undefined ? undefined : quantiles(moments, operation.hold),
   );

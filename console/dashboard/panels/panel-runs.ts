@@ -1,6 +1,16 @@
 /** The list of runs, and the history of one as a timeline. */
 import { ask } from "../ask-dialog.ts";
-import { button, byId, type Content, element, errorNote, fill, note, paragraph } from "../dom.ts";
+import {
+  button,
+  byId,
+  type Content,
+  element,
+  errorNote,
+  fill,
+  note,
+  paragraph,
+  reveal,
+} from "../dom.ts";
 import type { DashboardSession } from "../session.ts";
 import { table } from "../tables.ts";
 import { clockTime, milliseconds } from "../words.ts";
@@ -46,7 +56,7 @@ type Details = Run & {
 export function runTable(runs: readonly Run[], show: (run: Run) => unknown): HTMLElement {
   if (runs.length === 0) return note("empty", "No runs.");
   const rows = runs.map((run) => [
-    button(run.agent, () => show(run)),
+    button(run.agent, () => show(run), { "data-key": run.id }),
     ...[run.action, run.status, clockTime(run.startedMs), String(run.failures), run.error ?? "–"],
   ]);
   return table(["agent", "action", "status", "started", "failures", "last error"], rows);
@@ -63,7 +73,9 @@ export function openRuns(session: DashboardSession): (run: Run) => Promise<void>
   const load = async (id: string, content: () => Promise<Content[]>): Promise<void> => {
     const mine = ++latest;
     const shown = await content().catch((error: Error) => [errorNote(error.message)]);
-    if (mine === latest) byId(id).replaceChildren(element("div", {}, ...shown));
+    if (mine !== latest) return;
+    fill(byId(id), element("div", {}, ...shown));
+    reveal(byId(id));
   };
   const show = ({ agent, id }: Run): Promise<void> =>
     load("run", async () => {
@@ -87,13 +99,8 @@ export function openRuns(session: DashboardSession): (run: Run) => Promise<void>
         title: `${label} of ${agent}?`,
         confirm: label,
         danger: action === "cancel",
-        isSeen: true,
         body: [paragraph(effect), element("code", {}, `runs ${action} ${agent} ${id}`)],
-        act: async () => {
-          await session.run("runs", { action, agent, id });
-          await list();
-          return "";
-        },
+        act: () => session.act("runs", { action, agent, id }).finally(list),
       }),
     );
   };
@@ -107,7 +114,7 @@ export function openRuns(session: DashboardSession): (run: Run) => Promise<void>
     event.preventDefault();
     void list();
   };
-  return (run) => show(run).then(() => byId("run").scrollIntoView({ block: "nearest" }));
+  return show;
 }
 
 /** A bar for each entry, on one axis from the run's start. */

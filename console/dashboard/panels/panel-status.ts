@@ -1,22 +1,29 @@
 /** The status summary and the worker table. */
-import { byId, element, fill } from "../dom.ts";
+import { byId, element, fill, note } from "../dom.ts";
 import type { Status, Worker } from "../model.ts";
 import { table } from "../tables.ts";
+import type { FeedHealth } from "../wire.ts";
 import { count, duration, share } from "../words.ts";
 
-/** Shows a status as of `nowMs` on the mesh's clock. */
-export function showStatus(status: Status, nowMs: number): void {
+/** The style of each grade of `health`. */
+const TONES = { ok: "", attention: "poor", critical: "bad" } as const;
+
+/** Shows a status as of `nowMs` on the mesh's clock, in the colours of `health`, which is undefined until its first check. */
+export function showStatus(status: Status, health: FeedHealth | undefined, nowMs: number): void {
+  const toneOf = (...checks: readonly string[]): string =>
+    TONES[worstOf(health?.filter(({ name }) => checks.includes(name)) ?? [])];
   const { agents, sectors, lastCascadeMs } = status;
   const active = agents.total === 0 ? 1 : agents.active / agents.total;
   byId("uptime").textContent = `up ${duration(status.uptimeMs)}`;
   fill(
     byId("status"),
+    health && fact("Health", worstOf(health), TONES[worstOf(health)] || "good"),
     fact(
       "Agents",
       agents.total === 0
         ? "none active"
         : `${count(agents.active)} / ${count(agents.total)} active (${share(active)})`,
-      active >= 0.95 ? "" : "poor",
+      toneOf("mesh", "churn", "devices and services"),
     ),
     ...Object.entries(status.kinds ?? {}).map(([kind, { active: loaded, offline, stored }]) =>
       offline !== undefined
@@ -28,15 +35,15 @@ export function showStatus(status: Status, nowMs: number): void {
     fact(
       "Sectors",
       `${count(sectors.healthy)}/${count(sectors.total)} healthy`,
-      sectors.healthy === sectors.total ? "" : "poor",
+      sectors.healthy === sectors.total ? "" : toneOf("mesh") || "poor",
     ),
     fact("Mean Impedance", `${count(status.meanImpedance)}ms`),
     fact(
       "Conflicts (last hour)",
       count(status.conflictsLastHour),
-      status.conflictsLastHour > 0 ? "bad" : "",
+      toneOf("conflict trend", "unresolved conflicts"),
     ),
-    fact("Mode", status.mode, status.mode === "FULL" ? "good" : "poor"),
+    fact("Mode", status.mode, toneOf("mesh") || (status.mode === "FULL" ? "good" : "poor")),
     fact("Last cascade", lastCascadeMs === null ? "never" : `${duration(lastCascadeMs)} ago`),
     ...waitingFacts(status, nowMs),
     ...(status.frozen ?? []).map(({ scope, agents: standing }) =>
@@ -44,16 +51,32 @@ export function showStatus(status: Status, nowMs: number): void {
     ),
     ...Object.entries(status.openCircuits ?? {})
       .filter(([, open]) => open > 0)
-      .map(([level, open]) => fact("Circuits not closed", `${count(open)} ${level}`, "bad")),
-    ...nodeFacts(status),
+      .map(([level, open]) =>
+        fact("Circuits not closed", `${count(open)} ${level}`, toneOf("breakers") || "poor"),
+      ),
+    ...nodeFacts(status, toneOf("nodes")),
     ...threatFacts(status),
     fact("In flight", count(status.messages.inFlight)),
     fact("Lost", count(status.lost), status.lost === 0 ? "" : "bad"),
+  );
+  const findings = (["critical", "attention"] as const).flatMap(
+    (wanted) => health?.filter(({ grade }) => grade === wanted) ?? [],
+  );
+  fill(
+    byId("health"),
+    ...findings.map(({ name, grade, found }) =>
+      note("caption", element("b", { class: TONES[grade] }, name), ` ${found}`),
+    ),
   );
   const elsewhere = (status.nodes?.nodes ?? []).flatMap(({ name, workers = [] }) =>
     workers.map((worker) => ({ ...worker, name: `${name}/${worker.name}` })),
   );
   showWorkers([...status.workerDetails, ...elsewhere]);
+}
+
+function worstOf(findings: FeedHealth): keyof typeof TONES {
+  if (findings.some(({ grade }) => grade === "critical")) return "critical";
+  return findings.length > 0 ? "attention" : "ok";
 }
 
 function waitingFacts({ waitingOperations: waiting }: Status, nowMs: number): HTMLElement[] {
@@ -63,7 +86,7 @@ function waitingFacts({ waitingOperations: waiting }: Status, nowMs: number): HT
 }
 
 /** The nodes of the mesh and their problems; empty for a single process. */
-function nodeFacts({ nodes }: Status): HTMLElement[] {
+function nodeFacts({ nodes }: Status, tone: string): HTMLElement[] {
   if (nodes === undefined) return [];
   const missed = [
     ...nodes.nodes
@@ -76,7 +99,7 @@ function nodeFacts({ nodes }: Status): HTMLElement[] {
       : [`no ${nodes.messaging === "postgres" ? "database" : "NATS server"} answers`]),
   ];
   const all = nodes.nodes.map(({ name }) => name).join(", ");
-  return [fact("Nodes", [all, ...missed].join("; "), missed.length === 0 ? "" : "bad")];
+  return [fact("Nodes", [all, ...missed].join("; "), tone)];
 }
 
 /** The open threats and their effects; empty when none is open. */

@@ -1,10 +1,12 @@
-/** The operations that wait for their T, each with a button that cancels it. The panel is hidden while there are none. */
+/** The operations that wait for their T or for agents to catch up, each with a button that cancels it. The panel is hidden while there are none. */
 import { ask } from "../ask-dialog.ts";
 import { button, byId, element, fill, note, paragraph } from "../dom.ts";
 import { type DashboardSession, poll } from "../session.ts";
 import { clockTime, count, milliseconds } from "../words.ts";
 
 const REFRESH_MS = 3_000;
+/** The id of a schedule's occurrence, such as `dim@2030-01-01T23:00:00.000Z`. */
+const OCCURRENCE = /^(.+)@\d{4}-\d\d-\d\dT[\d:.]+Z$/;
 
 /** A row of the command `operations`. */
 interface OpenOperation {
@@ -12,10 +14,11 @@ interface OpenOperation {
   readonly kind: string;
   readonly verb: string;
   readonly call?: { readonly kind: string; readonly action: string };
-  readonly arrivalMs: number;
+  readonly arrivalMs?: number | null;
   readonly aheadMs?: number;
   readonly state: string;
   readonly selected: number;
+  readonly missing?: number;
   readonly isStored: boolean;
   readonly node?: string;
 }
@@ -29,7 +32,7 @@ export function openWaiting(session: DashboardSession, nowMs: () => number): voi
   async function refresh(): Promise<void> {
     try {
       const { operations } = await session.look<{ operations: OpenOperation[] }>("operations");
-      const waiting = operations.filter(({ state }) => state === "waiting");
+      const waiting = operations.filter(({ state, missing }) => state === "waiting" || missing);
       section.hidden = waiting.length === 0;
       byId("waiting-title").textContent = `Waiting operations (${count(waiting.length)})`;
       fill(target, element("ul", { class: "list" }, ...waiting.map(row)));
@@ -45,8 +48,13 @@ export function openWaiting(session: DashboardSession, nowMs: () => number): voi
       : undefined;
     return element(
       "li",
-      {},
-      element("div", { class: "row" }, element("span", { class: "what mono" }, id), cancel),
+      { "data-key": id },
+      element(
+        "div",
+        { class: "row" },
+        element("span", { class: "what mono", title: id }, OCCURRENCE.exec(id)?.[1] ?? id),
+        cancel,
+      ),
       element("div", { class: "caption what" }, describe(operation, nowMs())),
     );
   }
@@ -62,27 +70,25 @@ export function openWaiting(session: DashboardSession, nowMs: () => number): voi
         note("mono", id),
         paragraph(describe(operation, nowMs())),
         paragraph("This cannot be undone."),
+        OCCURRENCE.test(id)
+          ? paragraph("The later occurrences of a schedule still run.")
+          : undefined,
       ],
-      act: async () => {
-        const { acted } = await session
-          .run<{ acted: number }>("operations", { action: "cancel", id })
-          .finally(refresh);
-        const late = `it came too late for ${count(acted)} of its agents`;
-        return `cancelled ${id}; ${acted === 0 ? "no agent has acted" : late}`;
-      },
+      act: () => session.act("operations", { action: "cancel", id }).finally(refresh),
     });
   }
 
   poll(REFRESH_MS, refresh);
 }
 
-/** It has no countdown, because a row that changes would lose the focus. */
 function describe(operation: OpenOperation, nowMs: number): string {
-  const { kind, verb, call, arrivalMs, aheadMs, selected, isStored, node } = operation;
+  const { kind, verb, call, arrivalMs, aheadMs, selected, missing, isStored, node } = operation;
   const parts = [
-    clockTime(arrivalMs, nowMs),
+    arrivalMs && clockTime(arrivalMs, nowMs),
     call ? `all ${call.kind}.${call.action}` : `${verb} ${kind}`,
-    `${count(selected)} selected`,
+    // A call of `all` selects its agents only shortly before T.
+    selected > 0 && `${count(selected)} selected`,
+    missing && `${count(missing)} yet to catch up`,
     aheadMs && `${milliseconds(aheadMs)} ahead`,
     node && `on ${node}`,
     !isStored && "not stored",

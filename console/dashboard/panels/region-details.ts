@@ -1,0 +1,78 @@
+/** What the panel of a sector or cluster shows: its breakers and freezes, its failing agents, and its clusters. */
+import { element, link, note } from "../dom.ts";
+import { clustersIn, type MeshSize } from "../layout.ts";
+import type { DashboardSession } from "../session.ts";
+import { count } from "../words.ts";
+
+const MAX_FAILING = 10;
+/** An agent that is up counts as failing for this long after an error, ms. */
+const RECENT_MS = 5 * 60_000;
+
+/** A row of the command `agents`. */
+interface Member {
+  readonly agentId: string;
+  readonly operationalState: string;
+  readonly downReason?: string;
+  readonly isUnprobed?: true;
+  readonly lastError?: { readonly atMs: number; readonly message: string };
+}
+
+/** A freeze or breaker in the result of `status` for a sector or cluster. */
+interface Barrier {
+  readonly state: string;
+  readonly what: string;
+}
+
+/** What the details need of the page. */
+export interface RegionPage {
+  readonly size: MeshSize;
+  /** Reads the mesh's clock. */
+  nowMs(): number;
+  /** Opens the panel of another address. */
+  open(address: string): void;
+}
+
+/** Reads the details of a region. Rejects as its commands do. */
+export async function regionDetails(
+  session: DashboardSession,
+  address: string,
+  page: RegionPage,
+): Promise<HTMLElement[]> {
+  const [{ barriers }, worst] = await Promise.all([
+    session.look<{ barriers: readonly Barrier[] }>("status", { target: address }),
+    session.look<Member[]>("agents", { within: address, worst: true, limit: MAX_FAILING + 1 }),
+  ]);
+  const failing = worst.filter(
+    ({ downReason, isUnprobed, lastError }) =>
+      (downReason !== undefined && !isUnprobed) ||
+      (lastError !== undefined && page.nowMs() - lastError.atMs < RECENT_MS),
+  );
+  const breakers = barriers.filter(({ state }) => state !== "FROZEN");
+  const freezes = barriers.filter(({ state }) => state === "FROZEN");
+  const clusters = clustersIn(page.size, address).map((name) => link(name, page.open));
+  const rows = failing.slice(0, MAX_FAILING).map((member) => failingRow(member, page));
+  const cut = failing.length > MAX_FAILING ? ` (the worst ${count(MAX_FAILING)})` : "";
+  return [
+    ...freezes.map(({ what }) => note("notice", what)),
+    element("h3", {}, "Breaker"),
+    ...(breakers.length === 0
+      ? [note("quiet", "closed")]
+      : breakers.map(({ state, what }) => note(state === "OPEN" ? "bad" : "poor", what))),
+    element("h3", {}, `Failing agents${cut}`),
+    rows.length === 0 ? note("quiet", "none") : element("ul", { class: "list" }, ...rows),
+    ...(clusters.length === 0
+      ? []
+      : [element("h3", {}, "Clusters"), element("nav", { class: "places" }, ...clusters)]),
+  ];
+}
+
+function failingRow(member: Member, page: RegionPage): HTMLElement {
+  const { agentId, downReason, operationalState, lastError } = member;
+  const state = element("span", { class: downReason ? "bad" : "" }, downReason ?? operationalState);
+  return element(
+    "li",
+    { "data-key": agentId },
+    element("div", { class: "row" }, link(agentId, page.open), state),
+    lastError && note("caption what", lastError.message),
+  );
+}
