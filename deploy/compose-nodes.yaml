@@ -36,6 +36,7 @@ services:
     volumes: ["three:/data"]
 
   postgres:
+    cpu_shares: 26000 # as the nodes, whose leases depend on it
     image: postgres:17-bookworm
     restart: unless-stopped
     environment:
@@ -48,6 +49,7 @@ services:
       retries: 12
 
   nats:
+    cpu_shares: 26000 # as the nodes, whose leases depend on it
     image: nats:2.11-alpine
     restart: unless-stopped
 

@@ -67,6 +67,7 @@ services:
       - ./certs:/certs:ro
 
   postgres:
+    cpu_shares: 26000 # as the nodes, whose leases depend on it
     image: postgres:17-bookworm
     restart: unless-stopped
     stop_grace_period: 60s
@@ -88,6 +89,7 @@ services:
       retries: 12
 
   nats:
+    cpu_shares: 26000 # as the nodes, whose leases depend on it
     profiles: [nodes]
     image: nats:2.11-alpine
     restart: unless-stopped

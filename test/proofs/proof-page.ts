@@ -1,21 +1,21 @@
-// Writes a proof's result: one row of docs/proof.md, and its whole table with the seed to results.md.
+// Writes a proof's result: one row of test/proofs/summary.md, and its whole table with the seed to results.md.
 import { readFileSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { count, type Proof, type Row } from "./proof.ts";
 import { SUMMARIES } from "./summaries.ts";
 
-const PAGE = new URL("../../docs/proof.md", import.meta.url);
+const PAGE = new URL("summary.md", import.meta.url);
 const PAGE_HEAD = `# Fault-injection results
 
 Each row is one run of \`npm run prove -- NAME\` in a clone, which also writes this page. \`test/proofs/results.md\` has every case, seed
-and machine. [Fault testing](simulator.md) describes the methods.
+and machine. [Fault testing](README.md) describes the methods.
 
 | Name | What was done | How often | What held |
 | --- | --- | --- | --- |`;
 const RESULTS = new URL("results.md", import.meta.url);
 const RESULTS_HEAD = `# Results of the proofs
 
-\`npm run prove\` generates this page, and its summary in \`docs/proof.md\`. Each table is one run, with its command and seed. \`--full\`
+\`npm run prove\` generates this page, and its summary in \`summary.md\`. Each table is one run, with its command and seed. \`--full\`
 runs the full sizes, and \`--write NAME\` updates one proof.
 `;
 

@@ -1,20 +1,20 @@
 // npm run prove -- [--full] [--seed N] [--seeds N] [--write] [NAME…]
 //
 // Runs the proofs and prints their results. When all are run, or with --write, each
-// replaces its result in docs/proof.md and results.md as soon as it finishes.
+// replaces its result in test/proofs/summary.md and results.md as soon as it finishes.
 import { parseArgs } from "node:util";
 import { tableOf, writeResult } from "./proof-page.ts";
 import { proofs } from "./proofs.ts";
 
 const HELP = `Usage: npm run prove -- [options] [name ...]
 
-Runs the named proofs of docs/proof.md, or all of them, and prints the results.
+Runs the named proofs of test/proofs/summary.md, or all of them, and prints the results.
 
 Options:
   --full      full-size runs, which take hours
   --seed N    random seed (default: a new one)
   --seeds N   number of simulator seeds
-  --write     update the named proofs in docs/proof.md (a run of all proofs always does)
+  --write     update the named proofs in test/proofs/summary.md (a run of all proofs always does)
   --help      this page
 
 Proofs:

@@ -168,7 +168,7 @@ export function faultList(injected: FaultCounts): string {
   return parts.join(", ") || "no faults";
 }
 
-/** The row of a missed target also describes the run, because docs/proof.md shows only the failed rows. */
+/** The row of a missed target also describes the run, because test/proofs/summary.md shows only the failed rows. */
 export function kpiRow(
   { name, value, target, sense, unit, count: cases, met }: Kpi,
   run: string,

@@ -1,4 +1,4 @@
-// The wording of docs/proof.md. A proof without a summary is shown in the words of its rows.
+// The wording of test/proofs/summary.md. A proof without a summary is shown in the words of its rows.
 
 export interface Summary {
   readonly done: string;
@@ -130,7 +130,7 @@ export const SUMMARIES: Readonly<Record<string, Summary>> = {
     held: "every attack was found within 10 s after all had reported; no false alarm",
   },
   "small-machine": {
-    done: "the starter's systemd unit on [an emulated Debian with 1 GB](simulator.md#a-small-machine): reboots, power cuts and a full disk",
+    done: "the starter's systemd unit on [an emulated Debian with 1 GB](README.md#a-small-machine): reboots, power cuts and a full disk",
     counted: ["transfers"],
     held: "none lost or applied twice",
   },
