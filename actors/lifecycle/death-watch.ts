@@ -28,7 +28,7 @@ import type { AgentCell } from "../cell/cell.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { DeathWatchRequest } from "../thread/control-requests.ts";
-import type { EndReason } from "./actor-lifecycle.ts";
+import type { EndReason } from "./cell-terminator.ts";
 
 const URGENT = 3;
 const BULK = 1;

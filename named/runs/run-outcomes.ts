@@ -2,8 +2,8 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import type { Transaction } from "../transaction.ts";
 import type { ChangeWatch, WatchedStep } from "./changes/change-watch.ts";
+import { dropFormerChanges } from "./changes/run-1-changes.ts";
 import { encodeChanges } from "./changes/stored-changes.ts";
-import { dropFormerChanges } from "./migrations/run-1-changes.ts";
 import { type Entry, MAX_OUTCOME_BYTES } from "./stored/records.ts";
 import type { StoredErrors } from "./stored/stored-errors.ts";
 

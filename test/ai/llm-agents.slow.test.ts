@@ -279,7 +279,7 @@ test.each([
   [{ url: "http://a" }, "agent.llm.model: expected a model"],
   [
     { url: "http://a", model: "m", budget: { mesh: { eur: 1 } } },
-    "agent.llm.budget.mesh: expected",
+    "agent.llm.budget.mesh: unknown option",
   ],
   [
     { url: "http://a", model: "m", price: { input: -1 } },

@@ -46,7 +46,7 @@ test(
     expect(await exitCode, output.stderr).toBe(0);
     const [, , , ...rows] = output.stdout.trimEnd().split("\n");
     expect(rows.map((row) => row.split(" ")[0])).toEqual([
-      ...Array(25).fill("working-day.tells-ahead"),
+      ...Array(26).fill("working-day.tells-ahead"),
       "workload.heartbeats",
       "workload.ping-pong",
       "workload.ping-pong-cross",

@@ -4,8 +4,8 @@
  * again by itself, after all of these.
  */
 import type { ByteString } from "../../stores/ordered-keys.ts";
-import { type FormerRun, formerChangesOf } from "../migrations/run-1-changes.ts";
 import type { Entry } from "../stored/records.ts";
+import { type FormerRun, formerChangesOf } from "./run-1-changes.ts";
 import { decodeChanges, type Rows, restoreChange } from "./stored-changes.ts";
 
 /** What {@link ChangeReplay} needs of a `Run`. */

@@ -4,8 +4,8 @@
  */
 import type { StateCodec } from "../../state/state-codec.ts";
 import type { Transaction } from "../../transaction.ts";
-import { formerIdsOf } from "../migrations/run-1-changes.ts";
 import type { Entry, IdRange, StoredRun } from "../stored/records.ts";
+import { formerIdsOf } from "./run-1-changes.ts";
 import { decodeChanges } from "./stored-changes.ts";
 
 /** Gives ids to the new calls of a resumed run. */

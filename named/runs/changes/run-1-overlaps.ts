@@ -6,8 +6,6 @@ import { isDeepStrictEqual } from "node:util";
 import { applyEdits, EditType } from "../../../api/protocol/edits.ts";
 import type { StatePath } from "../../state/state-outline.ts";
 import { isObject } from "../../state/state-tree.ts";
-import { changedError, nameOf, pathOf, placeIn } from "../changes/state-changes.ts";
-import type { TimedChange } from "../changes/stored-changes.ts";
 import type { Entry } from "../stored/records.ts";
 import {
   type Delta,
@@ -17,6 +15,8 @@ import {
   lastResultOf,
   ownChangesOf,
 } from "./run-1-changes.ts";
+import { changedError, nameOf, pathOf, placeIn } from "./state-changes.ts";
+import type { TimedChange } from "./stored-changes.ts";
 
 /** What this file needs of a `Run`. */
 interface OverlappingRun extends FormerRun {

@@ -10,9 +10,9 @@ import { objectsIn, type StatePath } from "../../state/state-outline.ts";
 import { isObject, type StateNode, treeOf } from "../../state/state-tree.ts";
 import type { RowWrite } from "../../stores/row-writes.ts";
 import type { Transaction } from "../../transaction.ts";
-import { changedError, nameOf, openState, pathOf, placeIn } from "../changes/state-changes.ts";
-import { type ChangedRun, restoreChange, type StoredChange } from "../changes/stored-changes.ts";
 import type { Entry } from "../stored/records.ts";
+import { changedError, nameOf, openState, pathOf, placeIn } from "./state-changes.ts";
+import { type ChangedRun, restoreChange, type StoredChange } from "./stored-changes.ts";
 
 /** What this file needs of a `Run`. */
 export interface FormerRun extends ChangedRun {
