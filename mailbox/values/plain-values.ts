@@ -71,7 +71,8 @@ export class PlainCheck {
   }
 }
 
-function isPlainPrimitive(value: unknown): boolean {
+/** Whether it is no object, and msgpack carries it unchanged. */
+export function isPlainPrimitive(value: unknown): boolean {
   if (typeof value === "string") return isPlainText(value);
   if (typeof value === "number") return value !== 0 || 1 / value > 0;
   if (typeof value === "boolean" || value === undefined || value === null) return true;

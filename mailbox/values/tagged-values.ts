@@ -39,11 +39,9 @@ export const Tag = {
 /** A tag and its items, ready for msgpack. An array, so that each level of nesting takes one stack frame less. */
 export class Tagged extends Array<unknown> {}
 
-/** Makes a {@link Tagged}; push further items onto it. */
-export function tagged(tag: number, ...items: unknown[]): Tagged {
-  const list = new Tagged();
-  list.push(tag, ...items);
-  return list;
+/** Turns a finished list of a tag and its items into a {@link Tagged}. V8 fills a plain array several times faster than a subclass. */
+export function tagged(list: unknown[]): Tagged {
+  return Object.setPrototypeOf(list, Tagged.prototype);
 }
 
 type ViewClass = new (buffer: ArrayBuffer) => ArrayBufferView;
@@ -122,8 +120,9 @@ export function untagged(list: unknown): unknown {
 }
 
 function binaryOf(className: string, bytes: Uint8Array): ArrayBuffer | ArrayBufferView {
-  // A copy, which is aligned for every element size.
-  const { buffer } = new Uint8Array(bytes);
+  // A view of the payload is copied, which also aligns it. Bytes with a whole buffer are the decoder's own copy.
+  const isCopy = bytes.byteLength === bytes.buffer.byteLength;
+  const buffer = (isCopy ? bytes : new Uint8Array(bytes)).buffer as ArrayBuffer;
   if (className === "ArrayBuffer") return buffer;
   const View = VIEWS.get(className);
   if (View === undefined) throw malformed("the name of a typed array");

@@ -5,6 +5,7 @@ import { MAX_DEPTH } from "./max-depth.ts";
 import {
   isPlainBigInt,
   isPlainKey,
+  isPlainPrimitive,
   isPlainText,
   MAX_KEYS,
   MAX_PARTS,
@@ -91,6 +92,7 @@ export class ValueRewriter {
 
   #member(step: Step, value: unknown): unknown {
     this.#parts++;
+    if (isPlainPrimitive(value)) return value;
     this.#steps.push(step);
     const isObject = typeof value === "object" && value !== null;
     // Bypass #value to save one stack frame per level.
@@ -104,9 +106,9 @@ export class ValueRewriter {
       case "string":
         return textOf(value);
       case "number":
-        return Object.is(value, -0) ? tagged(Tag.MINUS_ZERO) : value;
+        return Object.is(value, -0) ? tagged([Tag.MINUS_ZERO]) : value;
       case "bigint":
-        return isPlainBigInt(value) ? value : tagged(Tag.BIGINT, value.toString(16));
+        return isPlainBigInt(value) ? value : tagged([Tag.BIGINT, value.toString(16)]);
       case "object":
         return value === null ? null : this.#object(value);
       case "function":
@@ -139,7 +141,7 @@ export class ValueRewriter {
     this.#ancestorSteps.pop();
     this.#depth -= levels;
     this.#done.set(value, this.#parts - partsBefore);
-    return id === undefined ? rewritten : tagged(Tag.SHARED, id, rewritten);
+    return id === undefined ? rewritten : tagged([Tag.SHARED, id, rewritten]);
   }
 
   #enter(value: object, levels: number): void {
@@ -168,7 +170,7 @@ export class ValueRewriter {
     this.#count(this.#done.get(value) ?? 0, 0);
     const id = this.#sharedIds.get(value) ?? this.#sharedIds.size;
     this.#sharedIds.set(value, id);
-    return tagged(Tag.REFERENCE, id);
+    return tagged([Tag.REFERENCE, id]);
   }
 
   #array(array: readonly unknown[]): unknown {
@@ -182,7 +184,7 @@ export class ValueRewriter {
     const itemCount = array.length - holes.length;
     if (holes.length === 0 && Object.values(array).length === itemCount) return items;
     const others = Object.keys(array).slice(itemCount);
-    const list = tagged(Tag.ARRAY, holes, items.length);
+    const list: unknown[] = [Tag.ARRAY, holes, items.length];
     for (const item of items) list.push(item);
     return this.#properties(list, array, others);
   }
@@ -191,40 +193,43 @@ export class ValueRewriter {
   #record(value: object): unknown {
     const keys = Object.keys(value);
     if (keys.length > MAX_KEYS || !keys.every(isPlainKey))
-      return this.#properties(tagged(Tag.OBJECT), value, keys);
+      return this.#properties([Tag.OBJECT], value, keys);
     const record: Record<string, unknown> = {};
     for (const key of keys) record[key] = this.#member(key, Reflect.get(value, key));
     return record;
   }
 
-  #properties(list: Tagged, value: object, keys: readonly string[]): Tagged {
+  #properties(list: unknown[], value: object, keys: readonly string[]): Tagged {
     for (const key of keys) list.push(textOf(key), this.#member(key, Reflect.get(value, key)));
-    return list;
+    return tagged(list);
   }
 
   /** Rewrites any other object with the semantics of `structuredClone`. */
   #instance(value: object): unknown {
+    if (ArrayBuffer.isView(value) && !Buffer.isBuffer(value)) {
+      const name = (value as Uint8Array)[Symbol.toStringTag];
+      if (isKnownView(name)) return tagged([Tag.BINARY, name, bytesOf(value)]);
+    }
     if (types.isDate(value)) return new Date(value.getTime());
     if (types.isMap(value)) {
-      const list = tagged(Tag.MAP);
+      const list: unknown[] = [Tag.MAP];
       let at = 0;
       for (const [key, item] of value)
         list.push(this.#member({ of: "keys", at: at++ }, key), this.#member({ key }, item));
-      return list;
+      return tagged(list);
     }
     if (types.isSet(value)) {
-      const list = tagged(Tag.SET);
+      const list: unknown[] = [Tag.SET];
       let at = 0;
       for (const item of value) list.push(this.#member({ of: "values", at: at++ }, item));
-      return list;
+      return tagged(list);
     }
     if (Buffer.isBuffer(value)) return value;
     const kind = kindOf(value);
-    if (types.isArrayBuffer(value) || (ArrayBuffer.isView(value) && isKnownView(kind)))
-      return tagged(Tag.BINARY, kind, bytesOf(value));
-    if (types.isRegExp(value)) return tagged(Tag.REGEXP, textOf(value.source), value.flags);
+    if (types.isArrayBuffer(value)) return tagged([Tag.BINARY, kind, bytesOf(value)]);
+    if (types.isRegExp(value)) return tagged([Tag.REGEXP, textOf(value.source), value.flags]);
     if (isError(value)) return this.#error(value);
-    if (types.isBoxedPrimitive(value)) return tagged(Tag.BOXED, this.#value(value.valueOf()));
+    if (types.isBoxedPrimitive(value)) return tagged([Tag.BOXED, this.#value(value.valueOf())]);
     if (!this.#isForwarding) this.#refuseHiddenContent(value, kind);
     return this.#record(value);
   }
@@ -250,7 +255,7 @@ export class ValueRewriter {
         !keys.includes(key) &&
         (Object.hasOwn(error, key) || Reflect.get(error, key) !== Class.prototype[key]),
     );
-    const list = tagged(Tag.ERROR, Class.name, hidden.length);
+    const list: unknown[] = [Tag.ERROR, Class.name, hidden.length];
     return this.#properties(list, error, [...hidden, ...keys]);
   }
 
@@ -268,7 +273,7 @@ export class ValueRewriter {
 }
 
 function textOf(text: string): string | Tagged {
-  return isPlainText(text) ? text : tagged(Tag.TEXT, Buffer.from(text, "utf16le"));
+  return isPlainText(text) ? text : tagged([Tag.TEXT, Buffer.from(text, "utf16le")]);
 }
 
 function bytesOf(value: ArrayBuffer | ArrayBufferView): Uint8Array {
