@@ -183,3 +183,40 @@ test("each role sees only the buttons that it may use", async () => {
     ...["approve", "comment", "deny", "release", "resolve"],
   ]);
 });
+
+test("named agents on a phone: an action for all, a conflict's values, a freeze, and a result in view", async () => {
+  const mesh = await openMesh({
+    kinds: new URL("../agents/conflicting-kinds.mjs", import.meta.url),
+  });
+  const keys = Array.from({ length: 30 }, (_, n) => `m${n}`);
+  for (const key of keys) await mesh.get("meter", key).report(1);
+  const dashboard = await open(mesh, undefined, PHONE);
+  const { page } = dashboard;
+  await page.click("#cascade");
+  expect(await page.inputValue("[name=select]")).toBe("meter:*");
+  await page.getByLabel("action", { exact: true }).fill("report 4711");
+  await page.fill("[name=at]", "now");
+  await dashboard.shoot("action-phone");
+  await page.click("#dialog-confirm");
+  await dashboard.reads("#dialog .outcome", /^READY.* to 30 agents/);
+  await dashboard.shoot("result-phone");
+  await page.click("#dialog-cancel");
+  expect(await mesh.get("meter", "m7").read()).toBe(4_711);
+
+  await expect(mesh.get("meter", "m7").report(815)).rejects.toThrow();
+  await page.click("#conflicts [data-action=resolve]");
+  await dashboard.reads("#dialog fieldset", /expected value4711.*received value815/);
+  await page.check("[value=received]");
+  await dashboard.confirm("the received value is kept");
+  // A named agent's values stay out of the permanent log.
+  expect((await mesh.conflicts.list())[0].resolution).not.toHaveProperty("value");
+
+  await page.click("#find button");
+  await dashboard.reads("#found", "meter:m7");
+  const top = 'Math.round(document.querySelector("#found").getBoundingClientRect().top)';
+  expect(await page.evaluate(top)).toBe(0);
+  await mesh.freeze("meter:m7");
+  await dashboard.find("meter:m7");
+  await dashboard.reads("#agent dl", /^statefrozen/);
+  await dashboard.shoot("named-phone");
+});
