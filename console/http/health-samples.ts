@@ -2,6 +2,7 @@
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { FeedHealth } from "../dashboard/wire.ts";
 import { healthOf } from "../reports/health.ts";
+import { type ImpedanceSurvey, surveyImpedance } from "../reports/impedance-survey.ts";
 import { errorMessageOf } from "../terminal/exit.ts";
 
 /** Minimum pause between two checks, ms. */
@@ -9,6 +10,8 @@ const MIN_PAUSE_MS = 2_000;
 /** A pause is this multiple of the check's duration, so that a large mesh spends little time on them. */
 const PAUSE_FACTOR = 50;
 const MAX_PAUSE_MS = 30_000;
+/** How long a survey is reused, ms. It reads every agent on the main thread, and judges five minutes anyway. */
+const SURVEY_MS = 120_000;
 
 /** Paces the checks. */
 export class HealthSamples {
@@ -16,6 +19,7 @@ export class HealthSamples {
   readonly #nowMs: () => number;
   #dueMs = Number.NEGATIVE_INFINITY;
   #isChecking = false;
+  #survey: { readonly atMs: number; readonly found: ImpedanceSurvey } | undefined;
 
   constructor(mesh: Mesh, nowMs: () => number) {
     this.#mesh = mesh;
@@ -35,7 +39,7 @@ export class HealthSamples {
     if (this.#isChecking || !isDue) return undefined;
     this.#isChecking = true;
     try {
-      const { lines } = await healthOf(this.#mesh, startMs);
+      const { lines } = await healthOf(this.#mesh, startMs, this.#surveyAt(startMs));
       return lines.flatMap(({ name, grade, found }) =>
         grade === "ok" ? [] : { name, grade, found },
       );
@@ -47,5 +51,11 @@ export class HealthSamples {
       this.#dueMs = endMs + Math.min(MAX_PAUSE_MS, pauseMs);
       this.#isChecking = false;
     }
+  }
+
+  #surveyAt(nowMs: number): ImpedanceSurvey {
+    if (this.#survey === undefined || Math.abs(nowMs - this.#survey.atMs) >= SURVEY_MS)
+      this.#survey = { atMs: nowMs, found: surveyImpedance(this.#mesh) };
+    return this.#survey.found;
   }
 }

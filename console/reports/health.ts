@@ -81,7 +81,11 @@ const SCALE = " (impedance, 0 to 1,000)";
  * Attention includes a KPI missed in the last hour, anything frozen, an agent that is offline, quarantined, crashing or behind, a worker lost or
  * no backup within a day, a waiting review, a high conflict rate and unusually slow agents. Both exit with 1.
  */
-export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport> {
+export async function healthOf(
+  mesh: Mesh,
+  nowMs: number,
+  survey: ImpedanceSurvey = surveyImpedance(mesh),
+): Promise<HealthReport> {
   const unreachable = await unreachableAgents(mesh);
   const activity = await mesh.named?.activity();
   const lines = [
@@ -110,7 +114,7 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
     ...(await unresolvedLines(mesh)),
     await churnLine(mesh, nowMs, unreachable.length),
     workerLine(mesh, nowMs),
-    ...impedanceLines(surveyImpedance(mesh)),
+    ...impedanceLines(survey),
     await backupLine(mesh, nowMs),
     ...webhookLines(mesh),
   ];
