@@ -1,6 +1,6 @@
 import type { Mesh, MeshWithKinds, MeshWithTree } from "./api/mesh/mesh-api.ts";
 import type { MeshOptions } from "./api/mesh/mesh-options.ts";
-import type { Tree, WithTree } from "./api/mesh/tree.ts";
+import type { WithTree, WithTreeOptions } from "./api/mesh/tree-access.ts";
 import type { Devices } from "./api/named/device-access.ts";
 import type { UntypedKinds } from "./api/named/handle.ts";
 import { withHealthAlerts } from "./console/reports/health-alerts.ts";
@@ -69,8 +69,7 @@ export function createMesh<Kinds = UntypedKinds>(
  * await mesh.ask("line-7/pump-2", { type: "speed" });
  */
 export function createMesh<Roles = object>(
-  options: Omit<MeshOptions, "tree"> & {
-    readonly tree: Tree<NoInfer<Roles>>;
+  options: WithTreeOptions<MeshOptions, NoInfer<Roles>> & {
     readonly kinds?: undefined;
     readonly remoteKinds?: undefined;
   },
@@ -89,9 +88,8 @@ export function createMesh<Kinds = UntypedKinds>(
 ): Promise<MeshWithKinds<Kinds>>;
 /** Starts a mesh with both named agents and a tree. Give it the types of both modules. */
 export function createMesh<Kinds, Roles>(
-  options: Omit<MeshOptions, "tree"> & {
+  options: WithTreeOptions<MeshOptions, NoInfer<Roles>> & {
     readonly kinds: string | URL;
-    readonly tree: Tree<NoInfer<Roles>>;
   },
 ): Promise<WithTree<MeshWithKinds<Kinds>, Roles>>;
 /** Starts a mesh from options whose type does not tell whether it has named agents or devices. */

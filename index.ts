@@ -33,6 +33,7 @@ export {
   UndeliverableError,
   UnknownActorError,
 } from "./api/actor/errors.ts";
+export * from "./api/actor/event-type.ts";
 export { later } from "./api/actor/later.ts";
 export {
   type AcknowledgeMessage,
@@ -114,6 +115,7 @@ export type * from "./api/mesh/status-api.ts";
 export type * from "./api/mesh/supervision.ts";
 export type * from "./api/mesh/task-api.ts";
 export type * from "./api/mesh/tree.ts";
+export type * from "./api/mesh/tree-access.ts";
 export type {
   AllForecastOptions,
   AllOptions,
@@ -127,7 +129,7 @@ export type * from "./api/named/browse.ts";
 export { DestroyError, type DestroyFailure } from "./api/named/destroy-error.ts";
 export type * from "./api/named/device-access.ts";
 export type * from "./api/named/devices.ts";
-export * from "./api/named/events.ts";
+export type * from "./api/named/events.ts";
 export type * from "./api/named/every.ts";
 export type {
   AgentHandle,

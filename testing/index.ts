@@ -1,5 +1,5 @@
 /** `mesh-30k/testing`: runs agents on the real runtime, on the calling thread and in virtual time. */
-import type { Tree, WithTree } from "../api/mesh/tree.ts";
+import type { WithTree, WithTreeOptions } from "../api/mesh/tree-access.ts";
 import { checkNodeVersion } from "../platform/node-version.ts";
 import type {
   AgentDefinition,
@@ -53,17 +53,15 @@ export function testMesh<State, Message, Answer>(
 ): Promise<AgentTestMesh<Message, Answer>>;
 /** With a `tree`, `agent` has its roles: an imported module, or `{ gateway, pump }`. One stands in for a role's own `agent` too. */
 export function testMesh<Roles extends object>(
-  options: Omit<TestMeshOptions, "tree"> & {
+  options: WithTreeOptions<TestMeshOptions, NoInfer<Roles>> & {
     readonly agent: Roles;
-    readonly tree: Tree<NoInfer<Roles>>;
     readonly kinds?: undefined;
   },
 ): Promise<TreeTestMesh<Roles>>;
 export function testMesh<Kinds extends object, Roles extends object>(
-  options: Omit<TestMeshOptions, "tree"> & {
+  options: WithTreeOptions<TestMeshOptions, NoInfer<Roles>> & {
     readonly kinds: Kinds;
     readonly agent: Roles;
-    readonly tree: Tree<NoInfer<Roles>>;
   },
 ): Promise<WithTree<TestMesh<Kinds>, Roles>>;
 export function testMesh<Kinds extends object, State, Message, Answer>(

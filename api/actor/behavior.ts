@@ -1,5 +1,6 @@
 import { checkBehavior } from "./behavior-check.ts";
 import type { ActorContext } from "./context.ts";
+import type { DeclaredEvents, EmitOf, WithEvents } from "./declared-events.ts";
 import type { RefusalError } from "./refusal.ts";
 import type { Conflict, Ready, Result } from "./result.ts";
 import type { Signal } from "./signal.ts";
@@ -221,17 +222,47 @@ export interface Probe {
  * answers may have several types. `Restored` and `InitMessage` default to `Snapshot` and `Message`. They are separate
  * parameters so that the compiler does not fix those two types from whichever hook is written first.
  */
-export interface AgentDefinition<State, Message, Returned, Snapshot, Restored, InitMessage>
-  extends Omit<Behavior<State, Message>, "init" | "receive" | "snapshot" | "restore"> {
+export interface AgentDefinition<
+  State,
+  Message,
+  Returned,
+  Snapshot,
+  Restored,
+  InitMessage,
+  Events = unknown,
+> extends Omit<
+    Behavior<State, Message>,
+    "init" | "receive" | "act" | "signal" | "stopped" | "snapshot" | "restore"
+  > {
+  /**
+   * What the agent emits, such as `{ switched: event<boolean>() }`. The compiler then checks `ctx.emit`, and with the module's
+   * type also `mesh.on("emit")`. Nothing is checked at run time.
+   */
+  readonly events?: Events & DeclaredEvents;
   /** See {@link Behavior.init}. */
-  init(ctx: ActorContext<InitMessage>): State | Promise<State>;
+  init(ctx: ActorContext<InitMessage, unknown, EmitOf<Events>>): State | Promise<State>;
   /** See {@link Behavior.receive}. */
-  receive(state: State, message: Message, ctx: ActorContext<Message, NoInfer<State>>): Returned;
+  receive(state: State, message: Message, ctx: TurnContext<State, Message, Events>): Returned;
+  /** See {@link Behavior.act}. */
+  act?(state: State, message: Message, ctx: TurnContext<State, Message, Events>): Received<unknown>;
+  /** See {@link Behavior.signal}. */
+  signal?(
+    state: State,
+    signal: Signal,
+    ctx: TurnContext<State, Message, Events>,
+  ): void | Promise<void>;
+  /** See {@link Behavior.stopped}. */
+  stopped?(state: State, ctx: TurnContext<State, Message, Events>): void | Promise<void>;
   /** See {@link Behavior.snapshot}. */
   snapshot?(state: State): Snapshot;
   /** Gets what `snapshot` returned; see {@link Behavior.restore}. */
-  restore?(snapshot: Restored, ctx: ActorContext<InitMessage>): State | Promise<State>;
+  restore?(
+    snapshot: Restored,
+    ctx: ActorContext<InitMessage, unknown, EmitOf<Events>>,
+  ): State | Promise<State>;
 }
+
+type TurnContext<State, Message, Events> = ActorContext<Message, NoInfer<State>, EmitOf<Events>>;
 
 /** The union of the values that a handler answers READY with; `unknown` when it has none. */
 export type AnswerOf<Returned> = [ReadyOf<Returned>] extends [never]
@@ -261,9 +292,10 @@ export function defineAgent<
   Snapshot = unknown,
   Restored = Snapshot,
   InitMessage = Message,
+  Events = unknown,
 >(
-  behavior: AgentDefinition<State, Message, Returned, Snapshot, Restored, InitMessage>,
-): Behavior<State, Message, AnswerOf<Returned>>;
+  behavior: AgentDefinition<State, Message, Returned, Snapshot, Restored, InitMessage, Events>,
+): WithEvents<Behavior<State, Message, AnswerOf<Returned>>, Events>;
 export function defineAgent(behavior: Behavior): Behavior {
   checkBehavior(behavior, "defineAgent");
   return behavior;

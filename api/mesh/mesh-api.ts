@@ -65,7 +65,7 @@ import type {
 } from "./operation-api.ts";
 import type { MeshStatus } from "./status-api.ts";
 import type { Tasks } from "./task-api.ts";
-import type { WithTree } from "./tree.ts";
+import type { WithTree } from "./tree-access.ts";
 
 /** A running mesh. `await using mesh = await createMesh(…)` stops it at the end of the block. */
 export interface Mesh extends AsyncDisposable {

@@ -1,13 +1,7 @@
-/** The option `tree`, and the types that it gives to a mesh. */
+/** The option `tree`. */
 
 import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
-import type { Behavior } from "../actor/behavior.ts";
-import type { AskOptions, TellOptions } from "../actor/context.ts";
-import type { Receipt } from "../actor/receipt.ts";
-import type { ActorRef, RoleRef } from "../actor/ref.ts";
-import type { Answer } from "../actor/result.ts";
 import type { AgentSource } from "./agent-api.ts";
-import type { AgentSelection, AskGroups, AskSelection } from "./operation-api.ts";
 import type { RegionSupervisionOptions } from "./supervision.ts";
 
 /**
@@ -59,88 +53,3 @@ export interface TreeRole {
   /** An adapter, or another module. Default: the export of the mesh's `agent` module that has the role's name. */
   readonly agent?: AgentSource;
 }
-
-/** Those of the roles `Role` with which an agent's own name begins. */
-type RolesBeginning<Agent, Role extends string> = Role extends unknown
-  ? Agent extends Role | `${Role}-${string}`
-    ? Role
-    : never
-  : never;
-
-/** The role that no other one extends: `lamp-big`, of `lamp` and `lamp-big`. */
-type Longest<Role extends string, All = Role> = Role extends unknown
-  ? [Extract<All, `${Role}-${string}`>] extends [never]
-    ? Role
-    : never
-  : never;
-
-/** The role in an agent's name, among those of `Roles`; `never` if the name is not known to have one. */
-type RoleIn<Roles, Name> = Name extends `${string}/${infer Agent}`
-  ? Extract<Longest<RolesBeginning<Agent, keyof Roles & string>>, keyof Roles>
-  : never;
-
-/** Whether a text's type has no single value, as `string` and `pump-${string}` have none. */
-type IsPattern<Text extends string> =
-  Record<never, never> extends Record<Text, true> ? true : false;
-
-/** Addresses that have no role: numeric ones, those of children, and the names of named agents. */
-type OtherAddress =
-  | `${"sector" | "spawned"}-${number}/${string}`
-  | `${string}/${string}/${string}`
-  | `${string}:${string}`;
-
-/** `Target` itself, unless it is an agent's name without a role of `Roles`. Then the names that were expected. */
-type Checked<Roles, Target> = Target extends OtherAddress
-  ? Target
-  : Target extends `${string}/${infer Agent}`
-    ? [keyof Roles, IsPattern<Agent>] extends [never, boolean] | [unknown, true]
-      ? Target
-      : [RoleIn<Roles, Target>] extends [never]
-        ? `${string}/${keyof Roles & string}${"" | `-${string}`}`
-        : Target
-    : Target;
-
-/** The message and answer types of a behavior. */
-type TypesOfBehavior<Role> = [Role] extends [Behavior<infer _State, infer Message, infer Answer>]
-  ? [Message, Answer]
-  : [unknown, unknown];
-
-/** The message and answer types of a ref, of an agent's name or of a role's name; `unknown` for any other target. */
-type TypesOf<Roles, Target> = [Target] extends [ActorRef<infer Message, infer Answer>]
-  ? [Message, Answer]
-  : [RoleIn<Roles, Target> | Extract<Target, keyof Roles>] extends [never]
-    ? [unknown, unknown]
-    : TypesOfBehavior<Roles[RoleIn<Roles, Target> | Extract<Target, keyof Roles>]>;
-
-/** The methods of a mesh whose types follow from its tree. `Roles` is the type of the `agent` module. */
-export interface TreeAccess<Roles> {
-  /** As `Mesh.tell`. The message is checked against the role in the target's name. */
-  tell<Target extends string | ActorRef>(
-    target: Checked<Roles, Target>,
-    message: TypesOf<Roles, Target>[0],
-    options?: TellOptions,
-  ): Receipt;
-  /** Asks a sample of a selection, as `Mesh.ask` does. */
-  ask<Value = unknown>(
-    selection: AskSelection<AgentSelection>,
-    message: unknown,
-    options?: AskOptions,
-  ): Promise<AskGroups<Value>>;
-  /** As `Mesh.ask`. The message and the answer have the types of the role in the target's name. */
-  ask<Target extends string | ActorRef>(
-    target: Checked<Roles, Target>,
-    message: TypesOf<Roles, Target>[0],
-    options?: AskOptions,
-  ): Promise<Answer<TypesOf<Roles, Target>[1]>>;
-  /** The ref of an agent, with the types of its role. Throws UnknownActorError. */
-  ref<Name extends string>(
-    name: Checked<Roles, Name>,
-  ): RoleRef<TypesOf<Roles, Name>[0], TypesOf<Roles, Name>[1]>;
-  /** The refs of a role, with its types, or of any other selection. */
-  select<Name extends string>(
-    selection: Name,
-  ): readonly RoleRef<TypesOf<Roles, Name>[0], TypesOf<Roles, Name>[1]>[];
-}
-
-/** A mesh of the type `Base`, whose messages are checked against the roles of its tree. */
-export type WithTree<Base, Roles> = Omit<Base, keyof TreeAccess<Roles>> & TreeAccess<Roles>;

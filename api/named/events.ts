@@ -1,26 +1,8 @@
 // Kept in the declarations: they use AsyncDisposable, which the default libraries of tsc lack.
 /// <reference lib="esnext.disposable" preserve="true" />
+
+import type { EventValue } from "../actor/event-type.ts";
 import type { KindAt, KindName, UntypedKinds } from "./handle.ts";
-
-/** An event of a kind, made by {@link event}. */
-export interface EventType<Value = unknown> {
-  readonly isEvent: true;
-  /** Carries the type, and is never set. */
-  readonly value?: Value;
-}
-
-/**
- * Declares an event that a kind's actions can emit.
- *
- * @example
- * events: { line: event<{ user: string; text: string }>() }
- */
-export function event<Value = void>(): EventType<Value> {
-  return { isEvent: true };
-}
-
-/** The value that an event carries. */
-export type EventValue<Type> = Type extends EventType<infer Value> ? Value : never;
 
 /** A function for each event of the kind `Of` that the subscriber wants. */
 export type EventHandlers<Of> = Of extends { readonly events?: infer Events }

@@ -19,6 +19,7 @@ const mesh = await createMesh<typeof plant>({
 });
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => mesh.stop());
 
+// The type of the module checks the role, and the payload against that role.
 const result = await mesh.cascade(
   { payload: { type: "set-speed", speed: 5 }, at: "in 1s", aheadMs: 200 },
   { select: "pump" },

@@ -7,7 +7,8 @@ import * as plant from "./plant.js";
 
 // A test mesh runs in virtual time: `advance` takes none.
 const start = () => testMesh({ agent: plant, tree: { line: { agents: { gateway: 1, pump: 2 } } } });
-const setSpeed = { payload: { type: "set-speed", speed: 5 }, at: "in 2s", aheadMs: 200 };
+const payload = { type: "set-speed", speed: 5 } as const;
+const setSpeed = { payload, at: "in 2s", aheadMs: 200 };
 
 test("the gateway gets the new speeds at T, and not before", async () => {
   const mesh = await start();

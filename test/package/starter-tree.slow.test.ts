@@ -1,7 +1,7 @@
 // `init --tree` as a user runs it: its test, its program, and its prompt on a real terminal.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { appendFileSync, symlinkSync } from "node:fs";
+import { appendFileSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
@@ -48,6 +48,17 @@ test.each([
     expect(await main.ended).toEqual([0, null]);
   },
 );
+
+test.each([
+  ["speed: 5 }", 'speed: "5" }'],
+  ['select: "pump"', 'select: "pumps"'],
+])("the plant in ts does not compile if %s becomes %s", async (right, wrong) => {
+  const project = await plant("--typescript");
+  const main = join(project.directory, "main.ts");
+  writeFileSync(main, readFileSync(main, "utf8").replace(right, wrong));
+  const { stdout } = await project.node(join(ROOT, "node_modules/typescript/bin/tsc"), "--noEmit");
+  expect(stdout).toMatch(/^main\.ts.* is not assignable/);
+});
 
 // `script` of util-linux provides the terminal.
 test.runIf(process.platform === "linux")(

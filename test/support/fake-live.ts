@@ -78,11 +78,11 @@ export class FakeLive implements Live {
   }
 
   roleLoads(): ReturnType<Live["roleLoads"]> {
-    return [];
+    return [{ group: "line", role: "pump", agents: 2, active: 2, messages: 0, restarts: 0 }];
   }
 
   scheduleCounts(): ReturnType<Live["scheduleCounts"]> {
-    return [];
+    return [{ schedule: "dim", ended: 0, missed: 0 }];
   }
 
   arrivalErrorsBelow(boundsMs: readonly number[]): ReturnType<Live["arrivalErrorsBelow"]> {
