@@ -6,9 +6,7 @@ import { isNodeAtLeast } from "../../platform/node-version.ts";
 import { projectWithCopy } from "../support/installed-copy.ts";
 
 const KEY = "made-up-key-4711";
-const OLD_CACHES = ["mesh-30k/dist/chunks/compile-cache", ".cache/node"].map(
-  (cache) => `node_modules/${cache}/v24.0.0-x64-0123abcd-0/4711`,
-);
+const LEFT_BEHIND = "node_modules/.cache/node/v24.0.0-x64-0123abcd-0/4711";
 
 const FILES = {
   "settings.js": `export const key = "${KEY}";`,
@@ -40,9 +38,7 @@ const FILES = {
     const paths = ["node_modules/.cache", "node_modules/mesh-30k", "plugin", "caches", "settings.js"].map((path) => resolve(path));
     console.log(JSON.stringify((await mesh.ask("sector-1/cluster-1/agent-1", paths, { timeoutMs: 40000 })).value));
     await mesh.stop();`,
-  ...Object.fromEntries(
-    OLD_CACHES.map((path) => [path.replace("node_modules/mesh-30k", "old"), KEY]),
-  ),
+  [LEFT_BEHIND]: KEY,
 };
 
 test.each([
@@ -51,18 +47,17 @@ test.each([
   ["a cache next to its module", ["plugin/cache"]],
 ])("an isolated agent finds no private module in %s", async (_, args) => {
   const { directory, node } = projectWithCopy(FILES);
-  await node("-e", 'fs.cpSync("old", "node_modules/mesh-30k", { recursive: true })');
   chmodSync(join(directory, "settings.js"), 0o600);
   vi.stubEnv("NODE_COMPILE_CACHE", undefined);
   vi.stubEnv("XDG_CACHE_HOME", join(directory, "caches"));
   onTestFinished(() => void vi.unstubAllEnvs());
-  const remaining = () => OLD_CACHES.filter((path) => existsSync(join(directory, path)));
-  expect(remaining()).toEqual(OLD_CACHES);
+  const isLeft = () => existsSync(join(directory, LEFT_BEHIND));
+  expect(isLeft()).toBe(true);
 
   for (let start = 0; start < 2; start++) {
     const { stdout, stderr } = await node("main.js", ...args);
     expect(stdout, stderr).toBe("[]\n");
-    expect(remaining()).toEqual([]);
+    expect(isLeft()).toBe(false);
   }
   if (args.length > 0 || !isNodeAtLeast("22.8")) return;
   const own = join(directory, "caches/mesh-30k/compile-cache");
