@@ -48,6 +48,12 @@ async function otherClient(url) {
   return client;
 }
 
+/** Whether another session gets the lock of a node's name. */
+async function tryLock(url, node) {
+  const sql = "SELECT pg_try_advisory_lock(hashtextextended($1, 30)) AS got";
+  return (await (await otherClient(url)).query(sql, [`mesh-30k/${node}`])).rows[0].got;
+}
+
 describe("the node lock", () => {
   test("admits one of several nodes of one name, pooled or direct, and the next after it stops", async () => {
     const urls = [pooler.url(), pooler.url(), server.url(), pooler.url()];
@@ -75,7 +81,7 @@ describe("the node lock", () => {
     await until("the loss is noticed", () => troubles.length > 0, 20_000);
     await log.append([conflict(100)]);
     expect(troubles).toEqual(["MESH_STORE", undefined]);
-    expect(await lockAsBefore(server.url(), "ended")).toBe(false);
+    expect(await tryLock(server.url(), "ended")).toBe(false);
   });
 });
 
