@@ -127,15 +127,18 @@ export function leftOutLines(leftOut: LeftOut | undefined, style: Style): string
   return leftOut === undefined ? [] : [style.yellow(`Left out ${describeLeftOut(leftOut)}`)];
 }
 
-/** `90.0% (27 of 30 selected acted)`, highlighted unless all did. */
 function actedCount({ coverage, selected }: OperationDocument): number {
   return Math.round(coverage * selected);
 }
 
+/** `90.0% (27 of 30 selected acted)`, highlighted unless all did. */
 function coverageLine(document: OperationDocument, style: Style): string {
   const { selected } = document;
   const acted = actedCount(document);
-  const line = `${formatShare(acted, selected)} (${formatNumber(acted)} of ${formatNumber(selected)} selected acted)`;
+  // Without a T, only `receive` runs.
+  const hasActs = document.acted > 0 || isKnown(document.arrivalErrorMs.p50) || acted === 0;
+  const verb = hasActs ? "acted" : "were READY";
+  const line = `${formatShare(acted, selected)} (${formatNumber(acted)} of ${formatNumber(selected)} selected ${verb})`;
   return acted < selected ? style.yellow(line) : line;
 }
 

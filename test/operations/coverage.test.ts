@@ -39,6 +39,14 @@ describe("fixed agents", () => {
     expect(first).toMatch(/^coverage +90\.0% \(9 of 10 selected acted\)/);
   });
 
+  test("the page of an operation without a T does not say that agents acted", async () => {
+    await using mesh = await fixed();
+    const tally = new OperationTally({ command: "scatter", verb: "sync" });
+    tally.add(await mesh.scatterGather({ ...SOON, at: "now" }));
+    const plain = new Proxy({}, { get: () => (text: string) => text });
+    expect(renderOperation(tally.document(), plain)).toMatch(/of 10 selected were READY\)/);
+  });
+
   test("an agent that was READY and failed at T has not acted", async () => {
     await using mesh = await fixed();
     expect((await mesh.scatterGather({ payload: "throw", at: "in 2s" })).coverage).toBe(0.9);
