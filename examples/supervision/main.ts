@@ -7,7 +7,8 @@ import type * as plant from "./plant.ts";
 const LINES = 1_000;
 const SENDERS = LINES * (9 + 20);
 
-const mesh = await createMesh<typeof plant>({
+// The compiler knows the roles from the module. A group that a cascade selects is added to them.
+const mesh = await createMesh<typeof plant & { line: unknown }>({
   agent: new URL("./plant.ts", import.meta.url),
   tree: {
     // A line's pumps and meters restart with its gateway, which comes first.
