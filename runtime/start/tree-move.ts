@@ -1,4 +1,5 @@
 /** Moves a data directory or a mesh snapshot to a changed tree, before the mesh starts. Loaded only for that. */
+
 import { join } from "node:path";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
@@ -19,6 +20,9 @@ import { BY_BACKUP } from "../../storage/journal/journal-recovery.ts";
 import { StoppedJournal } from "../../storage/journal/stopped-journal.ts";
 import { moveEntries } from "../../storage/tree-move/move-entries.ts";
 import { describeChanges, type MovedCut, refusedMove } from "../../storage/tree-move/moved-cut.ts";
+import { movedThreats } from "../../storage/tree-move/moved-guards.ts";
+import type { StoredThreats } from "../../supervisors/safeguards/threats-file.ts";
+import { threatsFile } from "../../supervisors/safeguards/threats-file.ts";
 import { hasKeys } from "../../trust/keys/key-files.ts";
 import { writeBackup } from "../backups/backup-files.ts";
 import { withoutOperations } from "../backups/without-operations.ts";
@@ -50,11 +54,14 @@ export function moveDirectory(
     const ifShared = (): MeshError => refusedMove(from, to, BY_BACKUP);
     if (isOfNodes(dataDir)) throw ifShared();
     let store = from.named > 0 ? await openLocalStore(dataDir, journal, ifShared) : undefined;
+    const threatStore = threatsFile(dataDir);
+    let threats: StoredThreats | undefined;
     let moved: MovedCut;
     let entries: Uint8Array[];
     let backup: string | undefined;
     let keys: string | undefined;
     try {
+      threats = threatStore.read();
       const recovered = journal.recover();
       const cut = snapshotToMove(
         recovered,
@@ -74,6 +81,7 @@ export function moveDirectory(
       await store?.close();
     }
     journal.replace({ ...wanted, topology: moved.cut.topology }, entries);
+    if (threats !== undefined) threatStore.write(movedThreats(threats, moved.move));
     return summaryOf(moved, { backup, keys });
   });
 }

@@ -1,11 +1,31 @@
 /** The routes and safeguards of a mesh snapshot in a changed tree. Those of a place must not pass to its next agent. */
+
 import type { Cut } from "../../api/mesh/cut.ts";
 import { QUARANTINED } from "../../coordination/registry/agent-state.ts";
 import { addressOf, indexOfAddress, listAgents } from "../../coordination/topology/address.ts";
+import { kindOf } from "../../coordination/topology/topology.ts";
 import type { TreeMove } from "../../coordination/topology/tree-move.ts";
+import type { StoredThreats } from "../../supervisors/safeguards/threats-file.ts";
+
+/** The open threats of a data directory, under their agents' new names. Those of removed agents end. */
+export function movedThreats(stored: StoredThreats, { from, to, rows }: TreeMove): StoredThreats {
+  const namesOf = (subject: string): string[] => {
+    const index = indexOfAddress(from, subject);
+    if (index < 0 || !["agent", "lead"].includes(kindOf(from, index))) return [subject];
+    const row = rows.get(index);
+    return row === undefined ? [] : [addressOf(to, row)];
+  };
+  return {
+    suspended: stored.suspended,
+    threats: stored.threats.flatMap((threat) =>
+      namesOf(threat.subject).map((subject) => ({ ...threat, subject })),
+    ),
+    quarantined: stored.quarantined.flatMap(namesOf),
+  };
+}
 
 /**
- * A route follows its agent or cluster. Quarantines, breakers and the threats of places are lifted, as they are by a stop,
+ * A route follows its agent or cluster. A snapshot's quarantines, breakers and threats of places are lifted,
  * and `lifted` says so in words.
  */
 export function movedGuards(

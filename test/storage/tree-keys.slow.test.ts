@@ -51,6 +51,26 @@ test.each([
   expect(mesh.route.list().map(({ target }) => target)).toEqual([nameOf("c")]);
 });
 
+test("a quarantine for a threat follows a renamed group", async () => {
+  const dataDir = temporaryDirectory();
+  {
+    await using mesh = await start(dataDir, ["a", "b"]);
+    await call(mesh, nameOf("a"), { add: 1 });
+  }
+  const threats = readFileSync(fixturePath("threats-1.json"), "utf8");
+  writeFileSync(
+    join(dataDir, "threats.json"),
+    threats.replaceAll("sector-1/cluster-1/agent-4", nameOf("b")),
+  );
+
+  await using mesh = await start(dataDir, [], {
+    tree: { north: { agents: { meter: ["a", "b"], siren: 1 } } },
+    treeChanges: { renamed: { cab07: "north" } },
+  });
+  const quarantined = mesh.agents({ state: "quarantined" }).map(({ agentId }) => agentId);
+  expect(quarantined).toEqual(["north/meter-b"]);
+});
+
 test("a key that has data is removed only on request, and numbers are keys", async () => {
   const dataDir = temporaryDirectory();
   {
