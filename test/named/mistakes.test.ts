@@ -66,14 +66,6 @@ const REFUSED = [
     'step "mail 1"',
     (ctx) => [1, 2].forEach(async (to) => void (await ctx.step(`mail ${to}`, () => {}))),
   ],
-  [
-    "MESH_STEP_NOT_AWAITED",
-    'step "slow"',
-    async (ctx) => {
-      ctx.step("slow", () => ctx.sleep(5000));
-      await ctx.sleep(100);
-    },
-  ],
   ["MESH_STEP_NOT_AWAITED", 'signal "go"', (ctx) => void ctx.receive("go")],
   [
     "MESH_STEP_NOT_AWAITED",
@@ -105,6 +97,25 @@ test.each(REFUSED)("%s fails the call at once, and names %s", async (code, subje
   await mesh.advance(DAY_MS);
   expect(await mesh.get("job", "a").note()).toBe("");
 });
+
+test.each([false, true])(
+  "an action may leave a step behind that has begun; with a crash: %s",
+  async (crashes) => {
+    const { mesh } = await logging(
+      kindsOf(async (ctx) => {
+        const price = ctx.step("price", () => ctx.sleep(DAY_MS));
+        const stock = await ctx.step("stock", () => ctx.sleep(5000).then(() => 0));
+        ctx.state.note = stock === 0 ? "sold out" : await price;
+      }),
+      { log: "silent" },
+    );
+    await mesh.get("job", "a", { oneWay: true }).work();
+    await mesh.advance(2000);
+    if (crashes) await mesh.crash();
+    await mesh.advance(10_000);
+    expect(await mesh.get("job", "a").note()).toBe("sold out");
+  },
+);
 
 test.each([
   ["a short wait", (ctx) => ctx.receive("go", { timeoutMs: 59_000 })],
