@@ -1,7 +1,7 @@
 import { thrownMessage } from "../api/actor/error-details.ts";
 import type { Log } from "../api/actor/ports.ts";
 import type { KindEntry } from "./catalog.ts";
-import { currentState } from "./loading/loader.ts";
+import { indexedState } from "./loading/loader.ts";
 import { completed } from "./loading/whole-record.ts";
 import { type KindIndex, RUNS_FIELD, SIGNATURE, UNINDEXED_FIELD } from "./queries/fields.ts";
 import type { ScheduleTable } from "./schedules/schedule-table.ts";
@@ -34,7 +34,7 @@ export function storedContents(parts: ContentsParts): ContentsOf {
 
   function fieldsOf(actor: string, record: Buffer, kind: KindEntry, index: KindIndex): string {
     try {
-      return index.encode(currentState(codec, kind, record));
+      return index.encode(indexedState(codec, kind, record));
     } catch (error) {
       if (++failures <= LOGGED_FAILURES)
         thread.ports.log.error(

@@ -22,6 +22,8 @@ export class MeshListeners extends Listeners<MeshEvents> {
   #unheard: Unheard[] | undefined = [];
   #unheardBytes = 0;
   #unfinishedBytes = 0;
+  /** The number of such events whose listeners are still at work. */
+  #open = 0;
   #checks = 0;
   readonly #onDropped: (event: EmittedEvent, error?: unknown) => void;
 
@@ -86,11 +88,22 @@ export class MeshListeners extends Listeners<MeshEvents> {
       this.#unfinishedBytes -= bytes;
       end?.();
     };
-    Promise.all(pending).then(finish, (error: unknown) => {
+    const all = Promise.all(pending);
+    if (end !== undefined) {
+      this.#open++;
+      const close = (): void => void this.#open--;
+      all.then(close, close);
+    }
+    all.then(finish, (error: unknown) => {
       if (event.redelivered !== true) return throwUncaught(error);
       this.#onDropped(event, error ?? new Error("failed without a reason"));
       finish();
     });
+  }
+
+  /** Whether a listener's promise is open for an event that the next start would otherwise repeat. */
+  get hasUnfinished(): boolean {
+    return this.#open > 0;
   }
 
   /** Returns the first event that waits for a listener, once, when it has waited for some time. */

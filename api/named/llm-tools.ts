@@ -6,7 +6,7 @@ import type { SchemaOutput, StandardSchema } from "./standard-schema.ts";
 
 /** What a tool is told about one of its calls. */
 export interface ToolCallContext {
-  /** The model's id for the call. */
+  /** The model's id for the call. It may repeat, so it is no idempotency key: use the `id` of a step inside the tool. */
   readonly id: string;
   /** Aborts when the model request is cancelled. Pass it on to `fetch` and `ctx.get`. */
   readonly signal: AbortSignal;

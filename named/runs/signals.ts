@@ -15,6 +15,7 @@
  */
 
 import type { CellTimers } from "../../actors/cell/cell-timers.ts";
+import { MAX_DELAY_MS } from "../../actors/cell/cell-timers.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import { knownOptions } from "../../api/actor/known-options.ts";
 import type { ReceiveOptions } from "../../api/named/signals.ts";
@@ -234,6 +235,12 @@ export function checkReceive(
   const { timeoutMs = Number.POSITIVE_INFINITY } = options;
   if (typeof timeoutMs !== "number" || Number.isNaN(timeoutMs))
     throw new InvalidOptionError("receive: timeoutMs", timeoutMs, "a number of ms");
+  if (Number.isFinite(timeoutMs) && timeoutMs > MAX_DELAY_MS)
+    throw new InvalidOptionError(
+      "receive: timeoutMs",
+      timeoutMs,
+      "a delay in ms; for a date, subtract ctx.now()",
+    );
   return { names, timeoutMs: Math.max(0, timeoutMs) };
 }
 

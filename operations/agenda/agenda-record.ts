@@ -44,6 +44,8 @@ export interface AgendaRecord {
   readonly all?: AllCall;
   /** The schedule of which it is an occurrence. */
   readonly schedule?: string;
+  /** For an occurrence: the time from its T to the following one, ms. */
+  readonly gapMs?: number;
   /** T was given as a delay. */
   readonly isDelay: boolean;
   /** The same call may come again, so the record outlasts the operation. */

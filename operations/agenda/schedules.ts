@@ -1,5 +1,6 @@
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { MAX_WINDOW_MS } from "../orchestrator/operation-plan.ts";
 import { type AgendaRecord, REMEMBERED_MS, type ScheduleMark } from "./agenda-record.ts";
 import type { AgendaStore } from "./agenda-store.ts";
@@ -72,10 +73,11 @@ export class Schedules {
     const schedule = this.#schedules.find(({ name }) => name === record.schedule);
     if (schedule === undefined) return false;
     const { dateMs } = record.request;
-    const { afterMs } = this.#ports.store.markOf(schedule.name) as ScheduleMark;
     try {
-      const isDue = [dateMs - 1, afterMs].some((ms) => schedule.nextMs(ms) === dateMs);
-      return isDue && isSame(this.#occurrence(schedule, dateMs, record.windowMs));
+      return (
+        this.#hasTime(schedule, dateMs) &&
+        isSame(this.#occurrence(schedule, dateMs, record.windowMs))
+      );
     } catch {
       // `refill` reports the error. What was stored is then the best that is known.
       return true;
@@ -111,13 +113,50 @@ export class Schedules {
       const followingMs = schedule.nextMs(dateMs);
       const gapMs = followingMs === undefined ? undefined : followingMs - dateMs;
       const windowMs = Math.min(schedule.windowMs ?? gapMs ?? MAX_WINDOW_MS, gapMs ?? Infinity);
-      const known = store.recordOf({ id: idOf(schedule, dateMs), dateMs, selection: "" });
-      if (known === undefined && dateMs + windowMs > nowMs)
-        issue(this.#occurrence(schedule, dateMs, windowMs));
+      let known = store.recordOf({ id: idOf(schedule, dateMs), dateMs, selection: "" });
+      if (known === undefined && dateMs + windowMs > nowMs) {
+        const occurrence = {
+          ...this.#occurrence(schedule, dateMs, windowMs),
+          ...defined({ gapMs }),
+        };
+        known = this.#takeOverCancellation(schedule, occurrence);
+        if (known === undefined) issue(occurrence);
+      }
       if (dateMs - aheadMs > nowMs && known?.phase !== "cancelled") return dateMs - aheadMs;
       dateMs = followingMs;
     }
     return nowMs + AGAIN_MS;
+  }
+
+  /**
+   * Stores an occurrence as cancelled, and returns that record, if it is a cancelled one that a release has moved: the schedule
+   * no longer has the cancelled T, and this one is nearer to it than half the time to the occurrence that followed it.
+   */
+  #takeOverCancellation(
+    schedule: CheckedSchedule,
+    occurrence: AgendaRecord,
+  ): AgendaRecord | undefined {
+    const { store, thread } = this.#ports;
+    const moved = store.records.find(
+      ({ schedule: name, phase, request: { dateMs }, gapMs, windowMs }) =>
+        name === schedule.name &&
+        phase === "cancelled" &&
+        Math.abs(dateMs - occurrence.request.dateMs) < (gapMs ?? windowMs) / 2 &&
+        !this.#hasTime(schedule, dateMs),
+    );
+    if (moved === undefined) return undefined;
+    const cancelled: AgendaRecord = { ...occurrence, phase: "cancelled" };
+    store.put(cancelled);
+    store.remove(moved);
+    const fields = { operation: occurrence.request.id, cancelled: moved.request.id };
+    thread.ports.log.info(fields, "a cancelled occurrence has moved, and stays cancelled");
+    return cancelled;
+  }
+
+  /** An `at` may count from the previous occurrence, so it is also asked from the mark. May throw. */
+  #hasTime(schedule: CheckedSchedule, dateMs: number): boolean {
+    const { afterMs } = this.#ports.store.markOf(schedule.name) as ScheduleMark;
+    return [dateMs - 1, afterMs].some((ms) => schedule.nextMs(ms) === dateMs);
   }
 
   /** The latest occurrence that is not in the future and may still run, or else the next. */

@@ -31,12 +31,28 @@ export async function drain(
 }
 
 /**
+ * Waits until the listeners have finished with the stored events, or until `deadlineMs` of the mesh clock. The next start
+ * repeats the rest. Call it after the workers have ended, whose hooks may have emitted.
+ */
+export async function awaitListeners(
+  { dispatcher, listeners }: MainServices,
+  deadlineMs: number,
+): Promise<void> {
+  takeLastFrames(dispatcher);
+  while (listeners.hasUnfinished && systemClock.nowMs() < deadlineMs) await realPause(2);
+}
+
+function takeLastFrames(dispatcher: MainServices["dispatcher"]): void {
+  for (let i = 0; i < LAST_CYCLES && dispatcher.cycle(); i++);
+}
+
+/**
  * Call after the workers have ended: processes their last answers and dead letters, then abandons every wait. `isStop` is false
  * for a simulated crash.
  */
 export function haltMain(mainServices: MainServices, isStop: boolean): void {
   const { dispatcher, gathers } = mainServices;
-  for (let i = 0; i < LAST_CYCLES && dispatcher.cycle(); i++);
+  takeLastFrames(dispatcher);
   if (isStop) mainServices.events.flush();
   dispatcher.asks.abandon();
   gathers.abandon();

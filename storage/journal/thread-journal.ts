@@ -475,6 +475,8 @@ export class ThreadJournal implements JournalHooks {
     this.#heard.push(origin, sequence);
     this.#schedule.arm();
     this.#thread.touch();
+    // A listener may finish between two cycles.
+    this.#thread.nudge();
   }
 
   /** Voids the record of messages finished here for the sector that begins with `agent`; false if there is no space. */

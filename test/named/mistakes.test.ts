@@ -60,6 +60,11 @@ const send = async (ctx) => ctx.get(account, "b", { oneWay: true }).debit(1);
 const REFUSED = [
   ["DECLINED", "no money", (ctx) => ctx.step("pay", async () => refuse("DECLINED", "no money"))],
   ["MESH_DELAY_IS_DATE", "schedule.at", (ctx) => ctx.schedule.after(ctx.now() + 60_000, "note")],
+  [
+    "MESH_INVALID_OPTION",
+    "subtract ctx.now()",
+    (ctx) => ctx.receive("go", { timeoutMs: ctx.now() + 60_000 }),
+  ],
   ["MESH_STEP_NOT_AWAITED", 'step "mail"', (ctx) => void ctx.step("mail", () => {})],
   [
     "MESH_STEP_NOT_AWAITED",

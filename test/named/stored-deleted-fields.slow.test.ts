@@ -42,7 +42,13 @@ test("a record of an earlier format that lacks a field is kept until migrate dec
       ${more}
     });`);
   {
-    await using mesh = await startNamed({ ...options, kinds: tallyWith("") });
+    await using mesh = await startNamed({
+      ...options,
+      kinds: tallyWith("index: ({ sum }) => ({ sum }),"),
+    });
+    expect(await mesh.all("tally", { where: { sum: 30 } }).earn()).not.toMatchObject({
+      selected: 0,
+    });
     await expect(mesh.get("tally", "plain").earn()).rejects.toMatchObject({
       code: "MESH_STATE_UNREADABLE",
       message: expect.stringMatching(/lacks points.*migrate/),

@@ -286,6 +286,31 @@ describe("a schedule", () => {
   });
 
   test.each([
+    ["moves it", [17, 18.5, 20], [17, 20, 41, 42.5, 44]],
+    ["removes it", [17, 20], [17, 20, 41, 44]],
+  ])(
+    "a cancelled occurrence does not act, and no other is lost, if a release %s",
+    async (_, released, expected) => {
+      const START = Date.UTC(2030, 0, 1);
+      let hours = [17, 18, 20];
+      const dates = () =>
+        [...hours, ...hours.map((hour) => hour + 24)].map((hour) => new Date(START + hour * HOUR));
+      const at = (after) => dates().find((date) => date > after) ?? null;
+      const { mesh, eventsOf } = await town({
+        schedules: { dim: { at, payload: (date) => (date - START) / HOUR } },
+      });
+      await mesh.advance(17.5 * HOUR);
+      await mesh.operations.cancel("dim@2030-01-01T18:00:00.000Z");
+      hours = released;
+      await mesh.crash();
+      await mesh.advance(MINUTE);
+      await mesh.crash();
+      await mesh.advance(2 * DAY);
+      expect(await eventsOf()).toEqual(expected);
+    },
+  );
+
+  test.each([
     ["0 18 * * *", "2030-01-30T18:00:00.000Z"],
     ["* * * * *", "2030-01-31T00:00:00.000Z"],
   ])(

@@ -66,6 +66,19 @@ test("a backup has no operation, and a stop does not wait for its T", async () =
   expect(again.operations.list()).toMatchObject([{ id: "shed" }]);
 });
 
+test("a backup keeps a cancellation, so that a plan cannot issue the event again", async () => {
+  const restored = newDirectory();
+  const shed = (mesh) =>
+    mesh.cascade({ id: "shed", payload: "shed", at: T }).catch(({ code }) => code);
+  await using mesh = await start(newDirectory());
+  const result = shed(mesh);
+  await mesh.operations.cancel("shed");
+  expect(await result).toBe("MESH_CANCELLED");
+  restore((await mesh.backup({ to: newDirectory() })).backup.path, restored);
+  await using copy = await start(restored);
+  expect(await shed(copy)).toBe("MESH_CANCELLED");
+});
+
 test("an operation blocks a change of the tree only until its window has passed", async () => {
   const waiting = copyOfData("operation-id");
   await expect(start(waiting, LARGER)).rejects.toThrow("cancel it (`operations cancel`)");

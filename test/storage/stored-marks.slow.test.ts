@@ -1,4 +1,5 @@
 // A journal with marked tells and an event opens whole.
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { copyOfData } from "../support/fixtures.ts";
 import { agentModule, call, createMesh, settled } from "../support/mesh.ts";
@@ -19,3 +20,29 @@ test("the tells are handled, the event arrives, and the dead letter is listed", 
   expect([await moneyOf("account-2"), await moneyOf("clerk")]).toEqual([{ act: -1 }, { act: 3 }]);
   expect(mesh.deadLetters.list()).toMatchObject([{ reason: "failed", target: "bank/clerk" }]);
 });
+
+test.each(["before", "during"])(
+  "an event whose listener finishes %s a stop neither delays it nor repeats",
+  async (when) => {
+    const options = {
+      agent: new URL("ledger-agents.mjs", agentModule("bank")),
+      tree: { bank: { agents } },
+      dataDir: copyOfData("marked-tells"),
+      log: "silent",
+    };
+    const heard = [];
+    for (let start = 0; start < 2; start++) {
+      const mesh = await createMesh(options);
+      const idle = settled(mesh);
+      mesh.on("emit", async ({ value }) => {
+        await idle;
+        await sleep(1500);
+        heard.push(value);
+      });
+      await idle;
+      if (when === "before") await expect.poll(() => heard).toEqual([1]);
+      await mesh.stop({ deadlineMs: 600_000 });
+      expect(heard).toEqual([1]);
+    }
+  },
+);
