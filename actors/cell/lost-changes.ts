@@ -13,12 +13,26 @@ export function noteChangesLost(cell: AgentCell): void {
 
 /** Call before the state is replaced. The continuations still have the old one, and what they change in it is lost. */
 export function watchOldState({ codec }: ThreadContext, cell: AgentCell): void {
-  const { behavior, state } = cell;
+  const hasChanged = watchState(codec, cell);
+  for (const later of latersWithCode(cell)) later.hasChangedOldState ??= hasChanged;
+}
+
+/**
+ * Call it when a turn first suspends. Until the state changes again, its unsaved changes are known to be that turn's, and no
+ * continuation's.
+ */
+export function watchSuspendedState({ codec }: ThreadContext, cell: AgentCell): void {
+  const laters = cell.extras?.laters;
+  if (laters !== undefined && cell.behavior.snapshot !== undefined)
+    laters.hasChangedSinceSuspension = watchState(codec, cell);
+}
+
+/** A test for whether the cell's present state object has changed since this call. */
+function watchState(codec: ThreadContext["codec"], { behavior, state }: AgentCell): () => boolean {
   const encode = (): Uint8Array | undefined =>
     attempt(() => codec.encodeBytes(behavior.snapshot?.(state), "snapshot"));
   const before = encode();
-  const hasChanged = (): boolean => before === undefined || !isDeepStrictEqual(encode(), before);
-  for (const later of latersWithCode(cell)) later.hasChangedOldState ??= hasChanged;
+  return () => before === undefined || !isDeepStrictEqual(encode(), before);
 }
 
 /** The open promises that run code of the agent. No other can change its state. */

@@ -18,6 +18,8 @@ const collected = new FinalizationRegistry<WeakRef<OpenLater>>((later) =>
 
 /** A message whose turn has returned `later`, with what its continuations get from `ctx`. */
 export class OpenLater {
+  /** Whether its answer stays inside the mesh. */
+  isAskedByAgent = false;
   readonly cell: AgentCell;
   readonly envelope: TurnEnvelope;
   /** In ms of the mesh clock; Infinity without one. */
@@ -87,6 +89,8 @@ export class OpenLaters {
   owed = 0;
   /** What continues when the agent's suspended turn has ended. */
   afterTurn: (() => void)[] = [];
+  /** Set while a turn is suspended: whether the state has changed since that turn first waited. */
+  hasChangedSinceSuspension: (() => boolean) | undefined = undefined;
 }
 
 /** Gives a `later` to the `ctx` of its turn and counts it, until {@link closeLater} or the end of its incarnation. */

@@ -71,6 +71,7 @@ export class LaterAnswers {
     const later = new OpenLater(cell, promise, isAsk ? [source, sequence, createdMs] : undefined);
     const laters = openLater(later);
     const recipient = isAsk ? this.#asker(cell, laters) : this.#teller(cell, source);
+    later.isAskedByAgent = isAsk && source !== view.topology.orchestrator;
     if (isAsk) later.fail = recipient.fail;
     else if (!Number.isFinite(later.deadlineMs)) later.release();
     const onTimer = (): void => {

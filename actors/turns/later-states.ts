@@ -42,13 +42,25 @@ export function saveChanges(
     thread.nudge();
   } else if (isDurable && hooks.journal?.hasRoom === false) hooks.journal.whenRoom(retry);
   else if (cell.slot === 0) takeSnapshot(parts, cell, isDurable, done);
-  else if (!checkpoints.isCurrent(cell)) cell.more.laters?.afterTurn.push(retry);
+  else if (dependsOnOpenTurn(checkpoints, later)) cell.more.laters?.afterTurn.push(retry);
   else {
     // The snapshot from the start of the open turn has the changes, but the journal may not.
     checkpoints.commitSnapshot(cell.self, checkpoints.slotOf(cell.self), isDurable);
     thread.nudge();
     done();
   }
+}
+
+/**
+ * Whether the state has unsaved changes that the `later` may have made, or that its answer may show outside the mesh. It must
+ * not wait otherwise, because the open turn may be waiting for its asker.
+ */
+function dependsOnOpenTurn(
+  checkpoints: Checkpoints,
+  { cell, isRelay, isAskedByAgent }: OpenLater,
+): boolean {
+  if (isRelay || checkpoints.isCurrent(cell)) return false;
+  return !isAskedByAgent || cell.more.laters?.hasChangedSinceSuspension?.() !== false;
 }
 
 function takeSnapshot(

@@ -2,6 +2,7 @@ import { CONTROL_CURRENT, CONTROL_CYCLES } from "../../mailbox/layout.ts";
 import { isThenable } from "../../platform/promises.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import { Commit } from "../cell/commit.ts";
+import { watchSuspendedState } from "../cell/lost-changes.ts";
 import { DeferredEnd } from "../cell/turn-end.ts";
 import type { Hooks } from "../hooks.ts";
 import type { UnsentMessages } from "../sending/unsent-messages.ts";
@@ -101,7 +102,10 @@ export class OpenTurns {
   }
 
   #awaitPromise(cell: AgentCell): void {
-    if (cell.extras !== undefined) cell.extras.isSettled = false;
+    if (cell.extras !== undefined) {
+      cell.extras.isSettled = false;
+      watchSuspendedState(this.#thread, cell);
+    }
     if (cell.stagedIn !== undefined) this.#unsentMessages.sendWhenWaiting(cell);
   }
 
@@ -174,7 +178,10 @@ export class OpenTurns {
     if (error === undefined) this.#outcomes.complete(cell, value, snapshot);
     else this.#outcomes.fail(cell, error);
     const laters = cell.extras?.laters;
-    if (laters !== undefined) for (const next of laters.afterTurn.splice(0)) next();
+    if (laters !== undefined) {
+      laters.hasChangedSinceSuspension = undefined;
+      for (const next of laters.afterTurn.splice(0)) next();
+    }
     this.#hooks.turns.wake(cell.self);
     this.#thread.nudge();
   }

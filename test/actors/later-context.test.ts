@@ -418,3 +418,18 @@ describe("a mistake is logged once", () => {
     expect(logged(warnings, "mailbox.maxMessages")).toBe(1);
   });
 });
+
+test("a later that has changed nothing answers the agent for which its own agent's turn waits", async () => {
+  const { mesh } = await meshOf({
+    go: (_, ctx) => ctx.ask(A, "fetch"),
+    fetch: (_, ctx) => later(ctx.timers.sleep(500).then(() => ready("page"))),
+    poll(state, ctx) {
+      state.count++;
+      return ctx.ask("a/other", "count");
+    },
+  });
+  const page = mesh.ask("a/other", "go");
+  await mesh.advance(100);
+  const answers = await Promise.all([page, mesh.ask(A, "poll")]);
+  expect(answers.map(({ value }) => value)).toEqual(["page", 0]);
+});
