@@ -48,12 +48,12 @@ function watch(promise: Watched, watcher: Watcher): void {
   Object.setPrototypeOf(promise, WATCHED);
 }
 
-/** Calls `listener` whenever `promise` is awaited, or given a callback. `Promise.all` does both, in that order. */
-export function onUse(promise: Promise<unknown>, listener: (use: "await" | "then") => void): void {
+/** Calls `listener` whenever `promise` is awaited, or given a callback. */
+export function onUse(promise: Promise<unknown>, listener: () => void): void {
   watch(promise, {
-    onAwait: () => listener("await"),
+    onAwait: listener,
     onThen(onValue, derive) {
-      listener("then");
+      listener();
       return derive(onValue);
     },
   });

@@ -108,6 +108,24 @@ test.each(Object.keys(BESIDE_A_STEP))(
   },
 );
 
+test("a branch may change a large state through a reference, beside a step that awaits timers", async () => {
+  const state = () => ({ items: Array.from({ length: 300 }, () => ({ text: "x".repeat(60) })) });
+  const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+  const send = (ctx) => async (item, i) => {
+    await pause(7 * i);
+    item.isChecked = true;
+    item.receipt = await ctx.step(`send ${i}`, () =>
+      pause(10)
+        .then(() => pause(10))
+        .then(() => 1),
+    );
+    return item.receipt;
+  };
+  const work = (ctx) => Promise.all(ctx.state.items.slice(0, 4).map(send(ctx)));
+  const { job } = await start(work, { ...options, definition: { state } });
+  expect(await job.work()).toEqual([1, 1, 1, 1]);
+});
+
 test("a branch may change a large state after its reads, beside a step that reads too", async () => {
   const work = async (ctx, step) => {
     const { rows } = ctx.tables;

@@ -27,8 +27,6 @@ import {
  * when other code is known to run, so that a step which reads a long stream does not block its thread with comparisons.
  */
 const MAX_COMPARED_BYTES = 4 * 1024 * 1024;
-/** With a larger state, a step that its caller awaits directly has such a long period from its start, bytes. */
-const LARGE_STATE_BYTES = 8 * 1024;
 /** A run lets its thread's other work in after it has compared this much of its state, bytes. */
 const SLICE_BYTES = 256 * 1024;
 /** This many ends of steps count as a turn of the thread. */
@@ -63,8 +61,6 @@ export interface StepToWatch {
   readonly changes: TimedChange[] | undefined;
   /** The step or tool that it is inside of. */
   readonly outer: WatchedStep | undefined;
-  /** Whether its caller does nothing until it has ended. */
-  readonly isAwaited: boolean;
   /** Gives its code, and that of the steps inside it, other values in the state. See `FormerOverlap`. */
   readonly view?: { show(): void; hide(): void } | undefined;
 }
@@ -93,8 +89,6 @@ export class ChangeWatch implements StepObserver<WatchedStep> {
   #isPinned = false;
   /** Whether the microtasks in progress may include code that the tracer does not announce. */
   #isGuarded = false;
-  /** Whether other code may have continued since a step began, although the step's caller awaits it. */
-  #hasOtherCode = false;
   #isClosed = false;
   #sequence = 0;
   #sliceBytes = 0;
@@ -106,14 +100,13 @@ export class ChangeWatch implements StepObserver<WatchedStep> {
   }
 
   /** Call it before an attempt, and then run the attempt's function {@link within} the result. */
-  begin({ name, history, changes, outer, isAwaited, view }: StepToWatch): WatchedStep {
+  begin({ name, history, changes, outer, view }: StepToWatch): WatchedStep {
     this.#openSteps++;
     return {
       name,
       history,
       changes,
       outer,
-      isAwaited,
       view: view ?? outer?.view,
       observer: this,
       isOver: false,
@@ -171,7 +164,6 @@ export class ChangeWatch implements StepObserver<WatchedStep> {
   /** Call it before any code gets an outcome, or the result of a read. */
   onOutcome(): void {
     if (this.#before === undefined) return;
-    this.#hasOtherCode = true;
     this.#switchTo(undefined);
     this.#guard();
   }
@@ -180,7 +172,6 @@ export class ChangeWatch implements StepObserver<WatchedStep> {
   onStateAccess(): void {
     if (this.#openSteps === 0 || this.#isClosed) return;
     const step = this.#stepNow();
-    this.#hasOtherCode ||= step === undefined;
     if (this.#before !== undefined && step === this.#owner) return;
     if (this.#before === undefined) {
       this.#watchState();
@@ -211,7 +202,7 @@ export class ChangeWatch implements StepObserver<WatchedStep> {
     if (step === undefined || step === owner || this.#isPinned) return;
     // It does not matter which of two steps has made a change that neither may make.
     const isSame = owner !== undefined && (owner.changes ?? step.changes) === undefined;
-    if (isSame && this.#hasLongPeriod(owner) && this.#hasLongPeriod(step)) return;
+    if (isSame && hasLongPeriod(owner) && hasLongPeriod(step)) return;
     step.comparedBytes += this.#before?.length ?? 0;
     this.#switchTo(step);
   }
@@ -223,14 +214,7 @@ export class ChangeWatch implements StepObserver<WatchedStep> {
 
   onLeave(): void {
     const owner = this.#owner;
-    if (owner !== undefined && !this.#isPinned && !this.#hasLongPeriod(owner))
-      this.#switchTo(undefined);
-  }
-
-  #hasLongPeriod({ comparedBytes, isAwaited }: WatchedStep): boolean {
-    const isAlone = isAwaited && this.#openSteps === 1 && !this.#hasOtherCode;
-    const isLarge = (this.#before?.length ?? 0) > LARGE_STATE_BYTES;
-    return comparedBytes > MAX_COMPARED_BYTES || (isAlone && isLarge);
+    if (owner !== undefined && !this.#isPinned && !hasLongPeriod(owner)) this.#switchTo(undefined);
   }
 
   get #isLive(): boolean {
@@ -267,7 +251,6 @@ export class ChangeWatch implements StepObserver<WatchedStep> {
   #unwatch(): void {
     this.#tracer.stop(this);
     this.#readRows.clear();
-    this.#hasOtherCode = false;
     this.#before = undefined;
     this.#outline = undefined;
     this.#owner = undefined;
@@ -332,6 +315,10 @@ export class ChangeWatch implements StepObserver<WatchedStep> {
     for (let step: WatchedStep | undefined = innermost; step; step = this.#openFrom(step.outer))
       step.changes?.push({ after: step.history.delivered, sequence, change });
   }
+}
+
+function hasLongPeriod({ comparedBytes }: WatchedStep): boolean {
+  return comparedBytes > MAX_COMPARED_BYTES;
 }
 
 function isInside(inner: WatchedStep | undefined, step: WatchedStep): boolean {
