@@ -78,7 +78,7 @@ const MUTANTS: readonly Mutant[] = [
     found: /^stored/,
     sabotage: {
       thread: ({ lifecycle }) => {
-        lifecycle.reloadState = () => {};
+        lifecycle.starter.reloadState = () => {};
       },
     },
   },
