@@ -9,6 +9,7 @@ import {
   IMPEDANCE_CLASSES,
   type ImpedanceClass,
 } from "../../coordination/topology/impedance-class.ts";
+import { wallClock } from "../../platform/clock.ts";
 import { type BlastRadius, workersOf } from "../command/blast-radius.ts";
 import { type MeshCommand, meshCommand, type Parameter } from "../command/command.ts";
 import { isNameIn } from "../command/named-call.ts";
@@ -28,6 +29,8 @@ import { escapeControls } from "../terminal/text-width.ts";
 
 const STATES = ["active", "degraded", "offline", "quarantined"] as const;
 const WHOLE_KIND = /^[^:]+:\*$/;
+/** An error counts as recent for this long, as in the order of `--worst`, ms. */
+const RECENT_MS = 5 * 60_000;
 const NO_SNAPSHOT = "without a snapshot hook";
 const CLASSES = IMPEDANCE_CLASSES.map((known) => known.name);
 /** `CLASS_D_GPU`, `D_GPU`, `GPU` and `D` name the same class. */
@@ -92,6 +95,8 @@ export const agentsCommand: MeshCommand = meshCommand({
     after: textOption("name", "the name of an agent", "with --stored: continue after this name"),
     slow: flagOption("slowest first"),
     worst: flagOption("down first, then failing, then slowest"),
+    down: flagOption("only agents that are offline or quarantined"),
+    failing: flagOption("like --down, and those with a recent error"),
     restarts: flagOption(
       "only agents that have crashed or restarted, or whose children have; most restarts first",
     ),
@@ -107,6 +112,8 @@ export const agentsCommand: MeshCommand = meshCommand({
   ],
   changes: false,
   check: ({ within, stored, after, limit, ...filters }, refuse) => {
+    if ((filters.down || filters.failing) && filters.restarts)
+      refuse("--restarts excludes --down and --failing", "restarts");
     if (stored !== true && after === undefined) return;
     if (stored === true && WHOLE_KIND.test(within ?? "") && Object.keys(filters).length === 0)
       return;
@@ -118,11 +125,15 @@ export const agentsCommand: MeshCommand = meshCommand({
     const { class: word, state, capability, within, slow, worst, restarts, remote, limit } = args;
     if (args.stored === true) return storedPage(mesh, within as string, args.after, limit ?? 100);
     const filter = defined({ class: CLASS_OF_WORD.get(word ?? ""), state, capability, within });
-    return listedRows(mesh, {
+    const rows = await listedRows(mesh, {
       ...filter,
       ...defined({ slow, worst, restarts, remote }),
+      // The worst come first, so the limit cuts off none that match while others are listed.
+      ...((args.down || args.failing) && { worst: true }),
       limit: limit ?? 100,
     });
+    if (args.down) return rows.filter(isDown);
+    return args.failing ? rows.filter((row) => isDown(row) || hasFailedRecently(row)) : rows;
   },
   render: (data, style) => {
     if (!("names" in data)) {
@@ -140,6 +151,14 @@ export const agentsCommand: MeshCommand = meshCommand({
     return present([...data.names, more]).join("\n") || "no agents are stored";
   },
 });
+
+function isDown({ downReason, isUnprobed }: ListedRow): boolean {
+  return downReason !== undefined && !isUnprobed;
+}
+
+function hasFailedRecently({ isFailing, lastError }: ListedRow): boolean {
+  return isFailing || (lastError !== undefined && wallClock.nowMs() - lastError.atMs < RECENT_MS);
+}
 
 /**
  * The result is an array, so each row says which nodes are left out. Without a row to say so, it rejects with

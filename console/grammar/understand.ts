@@ -64,6 +64,11 @@ export function understand(sentence: string, table: readonly Command[]): Underst
   const said = tidied(sentence);
   if (said.length > LONGEST || TYPED.test(said)) return LOST;
   if (WHAT_IS_STUCK.test(said)) return typedCommand("why", commands) ?? LOST;
+  const failing = WHO_IS_FAILING.exec(said)?.groups;
+  if (failing !== undefined) {
+    const args = { failing: true, within: failing.place ?? failing.selection };
+    return checked({ command: "agents", args }, commands) ?? LOST;
+  }
   const tokens = reader().tokensOf(said);
   // A bare command name, even misspelled, is treated as that typed command.
   const alone = tokens.length === 1 && /^\p{L}+$/u.test(said) ? tokens[0].word : "";
@@ -76,6 +81,18 @@ export function understand(sentence: string, table: readonly Command[]): Underst
 /** A question for whatever is stuck, which names no place. */
 const WHAT_IS_STUCK =
   /^(?:(?:what|which|who|is|are|s|there|any\w*|some\w+|show|me|list|find|the|agents?|turns?)\W+)*(?:stuck|hung|hanging|stalled)(?:\W+(?:right|now|here|agents?|turns?))*\W*$/i;
+
+/** A question for the agents that fail. A role or kind arrives as the address of a sector. */
+const WHO_IS_FAILING =
+  /^(?:which|what|(?:are|is)(?: there)?(?: any)?)(?: of)?(?: the)? (?:agents?|(?<selection>sector-\d+))(?: are| is| keep)? (?:failing|broken|crashing)(?: in (?<place>sector-\d+(?:\/cluster-\d+)?))?(?: right)?(?: now)?\W*$/i;
+
+/** An agent in quarantine is down too, but the grammar reads "down" as the state offline. */
+function withDown(meaning: Understanding, sentence: string): Understanding {
+  const { state, ...others } = meaning.arguments;
+  const isOffline = meaning.command === "agents" && state === "offline";
+  if (!isOffline || !/\b(?:down|dead|crashed|unavailable)\b/i.test(sentence)) return meaning;
+  return { ...meaning, arguments: { ...others, down: true } };
+}
 
 /** Words that ask a restart to discard the agents' state. */
 const RESETTING =
@@ -182,7 +199,7 @@ function intentsIn(
           (!(ordered >= ORDERED && isApart(meaning, meanings)) ||
             isNoneOf(tokens, filled.said, found.command)));
       const isAboutChange = mood !== "look" && mood !== "watch";
-      const kept = withReset(found, sentence, commands);
+      const kept = withDown(withReset(found, sentence, commands), sentence);
       return [{ found: kept, share: share / whole, isDoubtful, isAboutChange, widens }];
     });
 }

@@ -110,7 +110,7 @@ export const BROAD: readonly Phrasing[] = [
     "agents --slow --limit 5 --within sector-64",
     "top --limit 5 --within sector-64",
   ],
-  ["Which agents in sector 50 are down?", "agents --state offline --within sector-50"],
+  ["Which agents in sector 50 are down?", "agents --down --within sector-50"],
   [
     "find me all degraded edge agents",
     "agents --class edge --state degraded",

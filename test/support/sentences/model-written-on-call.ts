@@ -38,7 +38,7 @@ export const ON_CALL: readonly Phrasing[] = [
   ["who's dragging the tail latency up", "agents --slow"],
   ["top 5 offenders by latency", "agents --slow --limit 5", "top --sort latency --limit 5"],
   ["find the stragglers in sector 18", "agents --slow --within sector-18"],
-  ["which agents are down", "agents --state offline"],
+  ["which agents are down", "agents --down"],
   ["list everything that's degraded in sector 2", "agents --state degraded --within sector-2"],
   ["any GPU boxes offline?", "agents --class gpu --state offline"],
   ["who has the biggest backlog", "top --sort queue"],
