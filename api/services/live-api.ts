@@ -154,6 +154,8 @@ export interface LatestOperation {
 export interface EndedOperation extends LiveOperation {
   readonly endedMs: number;
   readonly end: "reported" | "timeout" | "gate-failed" | "aborted" | "mesh-stopped";
+  /** Why an operation that has waited could not begin, such as a window that has ended. Absent if it was cancelled. */
+  readonly failure?: string;
   /** Another node started the operation; this entry covers only this node's agents. */
   readonly isPart?: true;
   /** Undefined for an operation without a T. */

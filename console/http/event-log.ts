@@ -53,6 +53,9 @@ export class EventLog {
 
   constructor(mesh: Mesh, nowMs: () => number) {
     this.#nowMs = nowMs;
+    // An operation that has missed its window fails while the mesh starts, before any server listens.
+    for (const { id, failure, endedMs } of mesh.live.endedOperations())
+      if (failure !== undefined) this.#add(failureOf(id, id, failure), endedMs);
     const on = <E extends keyof MeshEvents>(name: E, report: (of: MeshEvents[E]) => Report): void =>
       void this.#subscriptions.push(mesh.on(name, (detail) => this.#add(report(detail))));
     on("incident", (incident) => {
@@ -121,8 +124,7 @@ export class EventLog {
     for (const unsubscribe of this.#subscriptions.splice(0)) unsubscribe();
   }
 
-  #add(report: Report): void {
-    const atMs = this.#nowMs();
+  #add(report: Report, atMs: number = this.#nowMs()): void {
     const version = ++this.version;
     const detail = firstLine(report.detail ?? "");
     const entries = getOrCreate(this.#entries, report.kind, () => []);
@@ -159,18 +161,18 @@ function firstLine(text: string): string {
   return line.length > MAX_DETAIL_CHARACTERS ? `${line.slice(0, MAX_DETAIL_CHARACTERS)}…` : line;
 }
 
+function failureOf(id: string, subject: string, detail: string): Report {
+  const title = "operation failed";
+  return { kind: "operation", severity: "failure", title, subject, detail, operationIds: [id] };
+}
+
 /** The end of an operation that has waited for its T, which no caller on the page is told. */
 function endOf({ id, schedule, result, error }: MeshEvents["operationEnded"]): Report {
   const about = { kind: "operation", subject: schedule ?? id, operationIds: [id] } as const;
   if (result === undefined) {
     const isCancelled = codeOf(error) === "MESH_CANCELLED";
     if (isCancelled) return { ...about, severity: "info", title: "operation cancelled" };
-    return {
-      ...about,
-      severity: "failure",
-      title: "operation failed",
-      detail: error?.message ?? "",
-    };
+    return failureOf(id, about.subject, error?.message ?? "");
   }
   const { status, ready, selected, skippedBy = {} } = result;
   const skipped = describeSkips(skippedBy, formatNumber);

@@ -1,16 +1,103 @@
-/** Finds the freezes and circuit breakers that deliberately keep work from a sector, a cluster or an agent. */
+/** Finds the freezes, circuit breakers and routes that deliberately keep work from a sector, a cluster or an agent. */
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { AvoidedRoute } from "../../api/mesh/operation-api.ts";
 import type { CircuitStatus } from "../../api/services/circuit-api.ts";
 import type { Frozen } from "../../api/services/freeze-api.ts";
 import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
-import { isAtOrBelow, withoutTreeName, withTreeName } from "../../coordination/topology/address.ts";
+import {
+  isAtOrBelow,
+  isTreeName,
+  withoutTreeName,
+  withTreeName,
+} from "../../coordination/topology/address.ts";
 import { isNameIn } from "../command/named-call.ts";
-import { formatMoment } from "../terminal/format.ts";
-import { shownAddress } from "../terminal/names.ts";
+import { formatMoment, formatNumber } from "../terminal/format.ts";
+import { shownAddress, typedAddress } from "../terminal/names.ts";
+import type { Style } from "../terminal/style.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 
 /** Maximum breakers reported for one address. */
 const MAX_CIRCUITS = 10;
+/** Maximum barriers shown in a text report. */
+const MAX_SHOWN = 5;
+
+/** A freeze, breaker or route that keeps work from agents. */
+export interface Barrier {
+  readonly target: string;
+  readonly state: "FROZEN" | "OPEN" | "HALF_OPEN" | "AVOIDED";
+  /** A description, including the reason. */
+  readonly what: string;
+  /** The command that lifts it, or that says what will. */
+  readonly command: string;
+}
+
+/** What keeps work from an address or a name of the tree, or from a part of it. Without a `place`, all barriers. */
+export function barriersOf(mesh: Mesh, place?: string): readonly Barrier[] {
+  const all = [
+    ...(mesh.status().frozen ?? []).map(freezeBarrier),
+    ...mesh.circuits.list().flatMap(circuitBarrier),
+    ...mesh.route.list().map(routeBarrier),
+  ];
+  if (place === undefined || all.length === 0) return all;
+  const scopes = scopesOf(mesh, place);
+  return all.filter(({ target }) => scopes.has(target) || isOneLine(mesh, target, place));
+}
+
+/** The whole mesh, and the agents of a place with their clusters, sectors and classes. A role has no one address. */
+function scopesOf(mesh: Mesh, place: string): ReadonlySet<string> {
+  const hasRows = isTreeName(mesh.topology, place) || /^sector-\d/.test(place);
+  const rows = hasRows ? mesh.agents({ within: place, limit: mesh.topology.agents }) : [];
+  const global = mesh.circuits.list().filter(({ level }) => level === "global");
+  return new Set([
+    "all",
+    ...global.map(({ target }) => target),
+    ...rows.flatMap((row) => [row.agentId, row.clusterId, row.sectorId, row.agentClass]),
+  ]);
+}
+
+function freezeBarrier(part: Frozen): Barrier {
+  const command = part.scope === "all" ? "thaw" : `thaw ${typedAddress(part.scope)}`;
+  return { target: part.scope, state: "FROZEN", what: frozenLine(part), command };
+}
+
+function circuitBarrier(circuit: CircuitStatus): readonly Barrier[] {
+  const { target, state } = circuit;
+  if (state === "CLOSED") return [];
+  // A half-open breaker closes automatically unless something fails again.
+  const command = `${state === "OPEN" ? "heal" : "circuits show"} ${typedAddress(target)}`;
+  return [{ target, state, what: circuitLine(circuit), command }];
+}
+
+function routeBarrier({ target, capability, reason, sinceMs, conflictId }: AvoidedRoute): Barrier {
+  const only = capability === undefined ? "" : ` for ${capability}`;
+  const why = reason === undefined ? "" : `: ${reason}`;
+  const what = `${shownAddress(target)} is routed around${only} since ${formatMoment(sinceMs)}${why}`;
+  const option = capability === undefined ? "" : ` --capability ${typedAddress(capability)}`;
+  const command =
+    conflictId === undefined
+      ? `route allow ${typedAddress(target)}${option}`
+      : `conflicts show ${conflictId}`;
+  return { target, state: "AVOIDED", what, command };
+}
+
+/** The routes around whole sectors and clusters. One around a single agent is a usual remedy, and may stay for long. */
+export function avoidedRegions(mesh: Mesh, place?: string): readonly Barrier[] {
+  return barriersOf(mesh, place).filter(
+    ({ state, target }) =>
+      state === "AVOIDED" &&
+      /^sector-\d+(?:\/cluster-\d+)?$/.test(withoutTreeName(mesh.topology, target)),
+  );
+}
+
+/** One line for each of the first few barriers, with its command. */
+export function barrierLines(barriers: readonly Barrier[], style: Style): string[] {
+  const lines = barriers
+    .slice(0, MAX_SHOWN)
+    .map(({ what, command }) => `- ${style.yellow(escapeControls(what))} (${style.cyan(command)})`);
+  const more = barriers.length - lines.length;
+  return more === 0 ? lines : [...lines, `- and ${formatNumber(more)} more (--json lists all)`];
+}
 
 /** The frozen scopes inside or around an address. */
 export function frozenAt(mesh: Mesh, place: string): readonly Frozen[] {

@@ -25,9 +25,10 @@ import {
   shortened,
 } from "../terminal/format.ts";
 import { shownAddress, typedAddress } from "../terminal/names.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 import { crashLines, lagLines } from "./agent-health.ts";
 import { backupLine } from "./backup-health.ts";
-import { trippedCircuits } from "./barriers.ts";
+import { avoidedRegions, trippedCircuits } from "./barriers.ts";
 import { clockLines } from "./clock-health.ts";
 import { describeDown, describeFailing, failingAgents, unreachableAgents } from "./concerns.ts";
 import { diskLines } from "./disk-health.ts";
@@ -78,7 +79,8 @@ const SCALE = " (impedance, 0 to 1,000)";
  *
  * Critical: under 95% active, a stalled agent, a full overflow, an open threat, a blocked worker, a tripped sector, an
  * unresolved priority-4 conflict, a damaged agent, a state that the code cannot read.
- * Attention includes a KPI missed in the last hour, anything frozen, an agent that is offline, quarantined, crashing or behind, a worker lost or
+ * Attention includes a KPI missed in the last hour, anything frozen, a sector or cluster that is routed around, an operation
+ * that could not begin in the last hour, an agent that is offline, quarantined, crashing or behind, a worker lost or
  * no backup within a day, a waiting review, a high conflict rate and unusually slow agents. Both exit with 1.
  */
 export async function healthOf(
@@ -95,6 +97,8 @@ export async function healthOf(
     ...(await absentLines(mesh)),
     threatLine(mesh),
     breakerLine(mesh),
+    ...routeLines(mesh),
+    ...unsentLines(mesh, nowMs),
     ...nodeLines(mesh),
     ...backlogLines(mesh),
     ...crashLines(mesh.incidents(), nowMs),
@@ -236,6 +240,23 @@ function breakerLine(mesh: Mesh): HealthLine {
     found,
     `circuits show ${typedAddress((wide ?? tripped[0]).target)}`,
   );
+}
+
+function routeLines(mesh: Mesh): readonly HealthLine[] {
+  const avoided = avoidedRegions(mesh);
+  if (avoided.length === 0) return [];
+  const found = `routed around: ${firstFew(avoided.map(({ target }) => target))}`;
+  return [checkLine("routes", "attention", found, avoided[0].command)];
+}
+
+function unsentLines({ live }: Mesh, nowMs: number): readonly HealthLine[] {
+  const ids = live
+    .endedOperations()
+    .filter(({ failure, endedMs }) => failure !== undefined && nowMs - endedMs < HOUR_MS)
+    .map(({ id }) => escapeControls(id));
+  if (ids.length === 0) return [];
+  const found = `${formatNumber(ids.length)} could not begin, so no agent has acted: ${firstFew(ids)}`;
+  return [checkLine("operations", "attention", found, "history")];
 }
 
 /** The breakers that have closed in the last day, newest first, to follow those that are open; empty without any. */

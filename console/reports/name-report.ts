@@ -3,12 +3,13 @@
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import type { UnreadableStates } from "../../api/named/named-agents.ts";
+import { isTreeName } from "../../coordination/topology/address.ts";
 import { formatMs, formatNumber } from "../terminal/format.ts";
 import { shownAddress } from "../terminal/names.ts";
 import { delayOf } from "../terminal/row.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
-import { freezeFinder } from "./barriers.ts";
+import { type Barrier, barrierLines, barriersOf, freezeFinder } from "./barriers.ts";
 import { type Concern, concernLines, concernsOf, recommendationFor } from "./concerns.ts";
 import { renderSilence, type Silence, silenceOfListing } from "./silent-nodes.ts";
 
@@ -30,6 +31,8 @@ export interface NameReport extends Silence {
   /** The services that count as up although their probes get no 2xx. Absent if there are none. */
   readonly doubtful?: readonly { readonly address: string; readonly probeStatus: number }[];
   readonly concerns: readonly Concern[];
+  /** For a name of the tree: what keeps work from its agents. Absent if nothing does. */
+  readonly barriers?: readonly Barrier[];
   readonly recommendation: string | null;
 }
 
@@ -54,6 +57,7 @@ export async function nameReport(mesh: Mesh, target: string): Promise<NameReport
     probeStatus === undefined ? [] : { address, probeStatus },
   );
   const concerns = await concernsOf(mesh, target);
+  const barriers = isTreeName(mesh.topology, target) ? barriersOf(mesh, target) : [];
   return {
     target,
     agents: { total: rows.length, active: up.length, avoided },
@@ -63,6 +67,7 @@ export async function nameReport(mesh: Mesh, target: string): Promise<NameReport
     slowest: slowest ? { address: slowest.agentId, delayMs: delayOf(slowest) } : null,
     ...(doubtful.length > 0 && { doubtful }),
     concerns,
+    ...(barriers.length > 0 && { barriers }),
     recommendation: recommendationFor(concerns),
     ...silence,
   };
@@ -114,8 +119,10 @@ export function renderNameReport(report: NameReport, style: Style): string {
   if (slowest !== null)
     lines.push(`- Slowest: ${shownAddress(slowest.address)}, ${formatMs(slowest.delayMs)}`);
   lines.push(...doubtfulLines(report), ...concernLines(concerns, style));
+  lines.push(...barrierLines(report.barriers ?? [], style));
   const isWhole = agents.active === agents.total + absent && agents.avoided === 0 && !report.silent;
   if (recommendation !== null) lines.push(`Recommendation: ${recommendation}`);
-  else if (isWhole && unreadable === undefined) lines.push(styleState("healthy", style));
+  else if (isWhole && unreadable === undefined && report.barriers === undefined)
+    lines.push(styleState("healthy", style));
   return renderSilence(lines.join("\n"), report, style);
 }

@@ -40,7 +40,8 @@ export function describeT(
 
 /** The table of `operations`. */
 export function renderOpenOperations(operations: readonly OpenOperation[], style: Style): string {
-  const has = (field: "aheadMs" | "node"): boolean => operations.some((each) => each[field]);
+  const has = (field: "aheadMs" | "missing" | "node"): boolean =>
+    operations.some((each) => each[field]);
   return tableOf(operations, "no operation waits or runs", style, {
     ID: ({ id }) => id,
     WHAT: ({ kind, verb, call }) => (call ? `all ${call.kind}.${call.action}` : `${verb} ${kind}`),
@@ -50,6 +51,7 @@ export function renderOpenOperations(operations: readonly OpenOperation[], style
     AGENTS: { right: ({ selected }) => formatNumber(selected) },
     READY: { right: ({ ready }) => formatNumber(ready) },
     ACTED: { right: ({ acted }) => formatNumber(acted) },
+    MISSING: has("missing") && { right: ({ missing = 0 }) => formatNumber(missing) },
     STORED: ({ isStored }) => (isStored ? "yes" : style.yellow("no")),
     NODE: has("node") && (({ node }) => node ?? "–"),
   });

@@ -7,8 +7,7 @@ import type { ClusterSummary } from "../../coordination/registry/summary.ts";
 import { isAtOrBelow, withoutTreeName } from "../../coordination/topology/address.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
-import { escapeControls } from "../terminal/text-width.ts";
-import { circuitLine, circuitsAt, frozenAt, frozenLine } from "./barriers.ts";
+import { type Barrier, barrierLines, barriersOf } from "./barriers.ts";
 import {
   type Concern,
   concernLines,
@@ -19,8 +18,6 @@ import {
 
 /** Maximum slow agents considered. */
 const MAX_SLOW = 50;
-/** Maximum freezes and breakers shown in the text report. */
-const MAX_BARRIERS = 5;
 /** Multiples of the mesh's mean above which a mean is slightly elevated, and elevated. */
 const SLIGHTLY = 1.1;
 const ELEVATED = 1.5;
@@ -46,19 +43,11 @@ export interface PlaceReport {
   readonly slow: readonly { readonly address: string; readonly impedance: number }[];
   /** Agents with overdue delegated tasks, and the age of the oldest task, ms. */
   readonly overdue: readonly { readonly address: string; readonly sinceMs: number }[];
-  /** Freezes and breakers that keep work from the target or a part of it, each with a command that helps. */
+  /** Freezes, breakers and routes that keep work from the target or a part of it, each with a command that helps. */
   readonly barriers: readonly Barrier[];
   /** Its named agents, devices and services that need attention; absent if there are none. */
   readonly concerns?: readonly Concern[];
   readonly recommendation: string | null;
-}
-
-interface Barrier {
-  readonly target: string;
-  readonly state: "FROZEN" | "OPEN" | "HALF_OPEN";
-  /** A description, including the reason. */
-  readonly what: string;
-  readonly command: string;
 }
 
 /** Builds the report. Reads shared memory only. */
@@ -116,21 +105,6 @@ function clustersOf(mesh: Mesh, target: string): readonly ClusterSummary[] {
     "MESH_UNKNOWN_ACTOR",
     `status: target: ${sector} has ${all.length} clusters, got ${target}`,
   );
-}
-
-function barriersOf(mesh: Mesh, place: string): readonly Barrier[] {
-  const frozen = frozenAt(mesh, place).map((part): Barrier => {
-    const command = part.scope === "all" ? "thaw" : `thaw ${part.scope}`;
-    return { target: part.scope, state: "FROZEN", what: frozenLine(part), command };
-  });
-  const circuits = circuitsAt(mesh, place).flatMap((circuit): readonly Barrier[] => {
-    const { target, state } = circuit;
-    if (state === "CLOSED") return [];
-    // A half-open breaker closes automatically unless something fails again.
-    const command = `${state === "OPEN" ? "heal" : "circuits show"} ${target}`;
-    return [{ target, state, what: circuitLine(circuit), command }];
-  });
-  return [...frozen, ...circuits];
 }
 
 /** The oldest task of each agent, the oldest first. */
@@ -249,10 +223,7 @@ export function renderPlace(report: PlaceReport, style: Style): string {
     );
   }
   lines.push(...concernLines(report.concerns ?? [], style));
-  for (const { what, command } of barriers.slice(0, MAX_BARRIERS))
-    lines.push(`- ${style.yellow(escapeControls(what))} (${style.cyan(command)})`);
-  if (barriers.length > MAX_BARRIERS)
-    lines.push(`- and ${formatNumber(barriers.length - MAX_BARRIERS)} more (--json lists all)`);
+  lines.push(...barrierLines(barriers, style));
   if (report.recommendation !== null) lines.push(`Recommendation: ${report.recommendation}`);
   else if (agents.active === agents.total && barriers.length === 0)
     lines.push(styleState("healthy", style));

@@ -9,7 +9,7 @@ import type { ListedAgent } from "../../api/mesh/inspection-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { formatNumber } from "../terminal/format.ts";
 import { checkReachable, checkWork, proposal, REACHED, WORKS } from "./agent-runbook.ts";
-import { freezeFinder, frozenLine } from "./barriers.ts";
+import { avoidedRegions, freezeFinder, frozenLine } from "./barriers.ts";
 import { type Concern, concernsOf } from "./concerns.ts";
 import { type Finding, thawOf } from "./incident-runbook.ts";
 
@@ -24,22 +24,29 @@ const STATES: readonly Finding["state"][] = ["critical", "attention", "ok"];
 export async function* walkTreeRunbook(mesh: Mesh, target: string): AsyncGenerator<Finding> {
   const read = () => mesh.listAgents({ within: target, limit: mesh.topology.agents });
   const rows = await read();
-  const reach = await checkReach(mesh, rows);
+  const reach = await checkReach(mesh, target, rows);
   yield reach;
   const freezes = freezeFinder(mesh);
   if (rows.every((row) => freezes(row).length > 0)) return;
   yield await checkAgents(mesh, target, await read());
 
   const now = await read();
-  const { state } = merged("", [await checkReach(mesh, now), await checkAgents(mesh, target, now)]);
+  const { state } = merged("", [
+    await checkReach(mesh, target, now),
+    await checkAgents(mesh, target, now),
+  ]);
   const verdict =
     state === "ok" ? "it is healthy" : "not resolved: run the runbook again in a minute";
   const found = [`${activeIn(now)} now`, verdict];
   yield { step: "3 Afterwards", state: state === "ok" ? "ok" : "attention", found };
 }
 
-/** Looks for freezes, and asks about one agent of each sector, and of each cluster whose breaker is not closed. */
-async function checkReach(mesh: Mesh, rows: readonly ListedAgent[]): Promise<Finding> {
+/** Looks for freezes and routes, and asks about one agent of each sector, and of each cluster whose breaker is not closed. */
+async function checkReach(
+  mesh: Mesh,
+  target: string,
+  rows: readonly ListedAgent[],
+): Promise<Finding> {
   const freezes = freezeFinder(mesh);
   const frozen = [...new Set(rows.flatMap(freezes))].map(
     (part): Finding => ({
@@ -47,6 +54,14 @@ async function checkReach(mesh: Mesh, rows: readonly ListedAgent[]): Promise<Fin
       state: "attention",
       found: [frozenLine(part)],
       proposals: [thawOf(part)],
+    }),
+  );
+  const avoided = avoidedRegions(mesh, target).map(
+    ({ what, command }): Finding => ({
+      step: REACHED,
+      state: "attention",
+      found: [what],
+      decide: [`whether its cause is gone: ${command}`],
     }),
   );
   const tripped = new Set(mesh.circuits.list().map(({ target }) => target));
@@ -59,7 +74,11 @@ async function checkReach(mesh: Mesh, rows: readonly ListedAgent[]): Promise<Fin
       ]),
   );
   const answers = await Promise.all(Array.from(samples.values(), (agent) => mesh.why(agent)));
-  return merged(REACHED, [...frozen, ...answers.map((why) => checkReachable(mesh, why))]);
+  return merged(REACHED, [
+    ...frozen,
+    ...avoided,
+    ...answers.map((why) => checkReachable(mesh, why)),
+  ]);
 }
 
 async function checkAgents(

@@ -46,7 +46,7 @@ export interface KeepingPorts {
   wake(): void;
   onEnded(event: MeshEvents["operationEnded"]): void;
   /** Called when an operation has ended as a record, so that no sector has heard of it. */
-  onNeverSent(waiting: Waiting): void;
+  onNeverSent(waiting: Waiting, error: Error): void;
   raise(text: string): void;
 }
 
@@ -194,7 +194,8 @@ export class RecordKeeping implements OperationObserver {
     if (!isNeeded || isFree) store.remove(record);
     else store.put({ ...ended, phase: entry.isWithdrawn ? "cancelled" : "begun" });
     if (record.schedule !== undefined && aborted) schedules.reconsider();
-    if (entry.phase === "waiting" && "error" in outcome) this.#ports.onNeverSent({ entry, record });
+    if (entry.phase === "waiting" && "error" in outcome)
+      this.#ports.onNeverSent({ entry, record }, outcome.error);
     if (entry.isJoinable && !isOutdated) this.#report(entry, record, outcome);
   }
 

@@ -20,7 +20,7 @@ export interface WaitingRecords {
   /** Calls `listener` for each that has ended without being sent. */
   watch(listener: (ended: Omit<EndedOperation, "endedMs">) => void): void;
   /** Tells the listeners that an operation was cancelled, or has missed its window. */
-  ended(waiting: Waiting): void;
+  ended(waiting: Waiting, error: Error): void;
 }
 
 /** `lineOf` is called when they are read. */
@@ -80,13 +80,13 @@ export function waitingRecords(lineOf: () => WaitingLine, selector: Selector): W
 
     watch: (listener) => void listeners.push(listener),
 
-    ended(waiting) {
+    ended(waiting, error) {
       const { isWaiting: _, agents, ...described } = describe(waiting);
       const operation = { ...described, moments: undefined };
       const missed = { ...agents, planned: 0, skipped: agents.selected };
       const ended = waiting.entry.controller.signal.aborted
         ? ({ ...operation, end: "aborted", agents } as const)
-        : ({ ...operation, end: "timeout", agents: missed } as const);
+        : ({ ...operation, end: "timeout", agents: missed, failure: error.message } as const);
       for (const listener of listeners) listener(ended);
     },
 

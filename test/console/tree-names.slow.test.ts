@@ -114,3 +114,63 @@ test("--at takes a time of day, and the prompt shows its date", async () => {
   person.stdin.write(".exit\r");
   expect(await session).toBe(0);
 });
+
+test("status, heal and route allow name what keeps a cluster out, and the command that lifts it", async () => {
+  const { mesh, run, page } = await town();
+  const [{ sectorId }] = mesh.agents({ within: "north" });
+  const lines = ["status north", "status north/till-1", "heal north", "route allow north"];
+  for (const [block, lift] of [
+    [() => mesh.route.avoid(sectorId), `route allow ${sectorId}`],
+    [() => mesh.freeze(sectorId), `thaw ${sectorId}`],
+    [() => mesh.circuits.trip(sectorId), `heal ${sectorId}`],
+  ]) {
+    await block();
+    for (const line of lines) {
+      const text = await page(line);
+      expect(text, line).toContain(lift);
+      expect(text, line).not.toMatch(/\bhealthy|is HEALTHY|nothing to heal|not avoided/);
+    }
+    expect((await run(lift)).code, lift).toBe(0);
+    expect(await page("heal north")).toContain("north is HEALTHY");
+  }
+});
+
+test("a cluster that is routed around shows in its status, in incident and in health", async () => {
+  const { mesh, page } = await town();
+  mesh.route.avoid("north", { reason: "roadworks" });
+  for (const line of ["status north", "status till", "heal north", "incident north", "health"])
+    expect(await page(line), line).toMatch(/routed around.*route allow north/s);
+  expect(await page("status line-1")).not.toContain("routed around");
+  const [{ sectorId }] = mesh.agents({ within: "north" });
+  mesh.route.avoid(sectorId);
+  expect(await page("route allow north")).toMatch(/is lifted, but.*route allow sector-/s);
+});
+
+test("a question for the agents that are down or failing finds those in quarantine", async () => {
+  const { mesh, page } = await town();
+  await expect(mesh.ask("north/till-1", "crash")).rejects.toThrow();
+  await until("the restart", () => mesh.status().agents.offline === 0);
+  for (const [input, isAboutErrors] of [
+    ["Which tills are down?", false],
+    ["which agents are down", false],
+    ["which tills are failing?", true],
+    ["Are any tills broken?", true],
+    ["Which agents are failing?", true],
+  ]) {
+    const text = await page("attach", { input: `${input}\n` });
+    expect(text, input).toMatch(new RegExp(`${BROKEN} .*quarantined`));
+    expect(text.includes("north/till-1"), input).toBe(isAboutErrors);
+    expect(text, input).not.toContain("north/till-2");
+  }
+  expect(await page("agents --failing --within line")).toContain("no agents match");
+});
+
+test("operations shows how many agents have yet to catch up", async () => {
+  const { mesh, page } = await town();
+  mesh.route.avoid("line-2");
+  await mesh.cascade(
+    { id: "dusk", payload: "close", at: "in 1s" },
+    { select: "printer", windowMs: 600_000, catchUp: true },
+  );
+  expect(await page("operations")).toMatch(/MISSING +STORED\ndusk .* 1 +yes/);
+});

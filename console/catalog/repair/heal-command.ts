@@ -6,13 +6,18 @@ import { type OperationsMet, operationsMet } from "../../command/blast-radius.ts
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { flagOption } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
+import { type Barrier, barrierLines, barriersOf } from "../../reports/barriers.ts";
 import { formatCount, formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
 
 /** What was done. With `--dry-run`, the plan and the operations it would affect. */
 type Healing = HealResult &
-  Partial<OperationsMet> & { readonly leftAlone?: readonly IdleContainer[] };
+  Partial<OperationsMet> & {
+    readonly leftAlone?: readonly IdleContainer[];
+    /** What keeps work from the target, and is not lifted by healing it. */
+    readonly barriers?: readonly Barrier[];
+  };
 
 /** A container that is neither up nor down, so it is no finding, and not healthy either. */
 interface IdleContainer {
@@ -71,7 +76,12 @@ export const healCommand: MeshCommand = meshCommand({
       ...(tell && { onPlan: (plan) => tell(`plan: ${planLine(plan, plan.length)}`) }),
     });
     const leftAlone = await idleContainers(mesh, healed.target);
-    const result = { ...healed, ...(leftAlone.length > 0 && { leftAlone }) };
+    const barriers = untreatedBarriers(mesh, healed);
+    const result = {
+      ...healed,
+      ...(leftAlone.length > 0 && { leftAlone }),
+      ...(barriers.length > 0 && { barriers }),
+    };
     if (dryRun !== true) return result;
     const treated = result.plan.filter(({ remedy }) => !LEFT.has(remedy));
     const subjects = treated.map(({ subject }) => subject);
@@ -82,6 +92,14 @@ export const healCommand: MeshCommand = meshCommand({
   changed: ({ restarted, replaced, workers, broughtHome, circuits }) =>
     restarted + replaced + workers.length + broughtHome.length + circuits.length > 0,
 });
+
+function untreatedBarriers(mesh: Mesh, { target, plan }: HealResult): readonly Barrier[] {
+  const breakers = plan.filter(({ remedy }) => remedy === "reset-circuit");
+  const planned = new Set(breakers.map(({ subject }) => subject));
+  return barriersOf(mesh, target === "mesh" ? undefined : target).filter(
+    (barrier) => ["FROZEN", "AVOIDED"].includes(barrier.state) || !planned.has(barrier.target),
+  );
+}
 
 /** Those that the target names. For the whole mesh they are in no count. */
 async function idleContainers(mesh: Mesh, target: string): Promise<IdleContainer[]> {
@@ -96,14 +114,19 @@ async function idleContainers(mesh: Mesh, target: string): Promise<IdleContainer
 /** Renders the result, with one line for each kind of repair that was made. */
 export function renderHealing(result: Healing, style: Style): string {
   const name = headline(result.target);
-  const { leftAlone = [] } = result;
-  const idle = leftAlone
+  const { leftAlone = [], barriers = [] } = result;
+  const left = leftAlone
     .slice(0, SHOWN)
     .map(({ subject, state }) => `${subject} ${IDLE_STATES[state]}`);
-  if (leftAlone.length > SHOWN) idle.push(more(leftAlone.length));
+  if (leftAlone.length > SHOWN) left.push(more(leftAlone.length));
+  if (barriers.length > 0)
+    left.push(
+      `Healing ${name} does not lift what keeps work from its agents:`,
+      ...barrierLines(barriers, style),
+    );
   if (result.found === 0)
-    return idle.join("\n") || `${name} is ${style.green("HEALTHY")}: nothing to heal`;
-  if (result.dryRun) return [renderPlan(name, result, style), ...idle].join("\n");
+    return left.join("\n") || `${name} is ${style.green("HEALTHY")}: nothing to heal`;
+  if (result.dryRun) return [renderPlan(name, result, style), ...left].join("\n");
   const lines = [`Healing ${name}:`, ...doneLines(result).map((line) => `- ${line}`)];
   if (result.healthy) lines.push(`${name} restored to ${style.green("HEALTHY")}`);
   else {
@@ -112,7 +135,7 @@ export function renderHealing(result: Healing, style: Style): string {
       lines.push(`- ${subject} ${escapeControls(why)}`);
     if (result.failed.length > SHOWN) lines.push(`- ${more(result.failed.length)}`);
   }
-  return [...lines, ...idle].join("\n");
+  return [...lines, ...left].join("\n");
 }
 
 function doneLines(result: HealResult): string[] {

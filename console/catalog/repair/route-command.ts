@@ -7,6 +7,7 @@ import { defined } from "../../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { addressArgument, choiceArgument, option, textOption } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
+import { type Barrier, barrierLines, barriersOf } from "../../reports/barriers.ts";
 import { formatMoment } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { tableOf } from "../../terminal/table.ts";
@@ -34,6 +35,8 @@ type Outcome =
       readonly heldFor: string | undefined;
       /** The route of its whole kind, if that still keeps the target avoided. */
       readonly heldWith?: string;
+      /** What still keeps work from the target or a part of it. Absent if nothing does. */
+      readonly barriers?: readonly Barrier[];
     };
 
 /** `route [list|avoid TARGET|allow TARGET]`. */
@@ -103,6 +106,7 @@ export const routeCommand: MeshCommand = meshCommand({
         const heldFor = holds.find(({ conflictId }) => conflictId !== undefined)?.conflictId;
         const kind = target?.includes(":") ? `${kindOfName(target)}:*` : undefined;
         const heldWith = mesh.route.list().find((route) => route.target === kind)?.target;
+        const barriers = barriersOf(mesh, target);
         return {
           allowed: String(target),
           capability,
@@ -110,6 +114,7 @@ export const routeCommand: MeshCommand = meshCommand({
           wasAvoided,
           heldFor,
           ...defined({ heldWith }),
+          ...(barriers.length > 0 && { barriers }),
         };
       }
     }
@@ -155,6 +160,13 @@ function renderOutcome(outcome: Outcome, style: Style): string {
     return style.yellow(
       `${outcome.allowed} stays avoided with its kind, until route allow '${outcome.heldWith}'`,
     );
+  if (outcome.barriers !== undefined) {
+    const done = outcome.wasAvoided
+      ? `The route around ${outcome.allowed}${only} is lifted`
+      : `${outcome.allowed} has no route of its own${only}`;
+    const lines = barrierLines(outcome.barriers, style);
+    return [`${done}, but work is still kept from its agents:`, ...lines].join("\n");
+  }
   return outcome.wasAvoided
     ? `Routing updated. Traffic${only} reaches ${style.green(outcome.allowed)} again`
     : style.red(`${outcome.allowed} was not avoided${only}`);
