@@ -4,6 +4,8 @@ import { byId, type Content, element, errorNote, note } from "./dom.ts";
 /** What an action has done. */
 export interface Outcome {
   readonly text: string;
+  /** Replaces the question's title, if that does not say what was acted on. */
+  readonly title?: string;
   /** It has run, but has not achieved its goal. */
   readonly isFailed?: boolean;
 }
@@ -29,12 +31,15 @@ export interface Question {
 let current: Question | undefined;
 /** Shows the outcomes that have arrived while the dialog had another question, oldest first. */
 const waiting: (() => void)[] = [];
+/** The dialog is closing because its action has begun. Another outcome would now be taken for that action's. */
+let isClosingToRun = false;
 
 /** Shows the dialog and runs the action on confirmation. An outcome is shown only under its own question's title. */
 export function ask(question: Question): void {
   const dialog = byId<HTMLDialogElement>("dialog");
   dialog.onclose = () => {
-    if (!dialog.open) waiting.shift()?.();
+    if (!dialog.open && !isClosingToRun) waiting.shift()?.();
+    isClosingToRun = false;
   };
   // Enter in a text field would submit the form, and its submit button is Cancel.
   byId("dialog-body").onkeydown = (event) => {
@@ -60,11 +65,13 @@ async function run(question: Question): Promise<void> {
   let showEnd: () => void;
   try {
     question.check?.();
-    if (question.isSeen) dialog.close();
-    else showWithoutChoice(question, note("quiet", "Running… It continues if you close this."));
-    const { text, isFailed = false } = await question.act();
+    if (question.isSeen) {
+      isClosingToRun = true;
+      dialog.close();
+    } else showWithoutChoice(question, note("quiet", "Running… It continues if you close this."));
+    const { text, title = question.title, isFailed = false } = await question.act();
     const attributes = { class: isFailed ? "outcome bad" : "outcome", role: "status", tabindex: 0 };
-    showEnd = () => showWithoutChoice(question, element("pre", attributes, text));
+    showEnd = () => showWithoutChoice({ ...question, title }, element("pre", attributes, text));
   } catch (error) {
     showEnd = () => showQuestion(question, errorNote((error as Error).message));
   }

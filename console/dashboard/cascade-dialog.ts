@@ -1,4 +1,4 @@
-/** The dialog of "Cascade…": the message or action, the selection and the time, with a forecast. */
+/** The dialog of "Cascade…": the message or action, the selection, the time and its window, with a forecast. */
 import { isName } from "./address-search.ts";
 import { ask, type Outcome } from "./ask-dialog.ts";
 import { chooser, element, labelled } from "./dom.ts";
@@ -12,6 +12,8 @@ const STRATEGIES = ["wave", "parallel", "priority-first"];
 const STRUCTURED = /^(?:\{|\[\s*[[{"']|\[.*\]$)/s;
 /** A T that is further away is shown as a time of day, ms. */
 const SOON_MS = 10_000;
+/** The pause in typing after which the forecast is renewed, ms. */
+const TYPING_MS = 300;
 
 interface Forecast {
   readonly scheduled: number;
@@ -41,11 +43,13 @@ export function askCascade(session: DashboardSession, mesh: FeedHello, nowMs: ()
   const message = field("message");
   const messageLabel = labelled("message", message);
   const at = field("at", { placeholder: "soonest, or 18:30, or in 10 minutes" });
+  const lateness = field("window", { placeholder: "how late it may act: 500ms, or 10 minutes" });
   const verb = chooser(VERBS);
   const strategy = chooser(STRATEGIES);
   const outlook = element("p", { class: "quiet", role: "status" }, "…");
   /** Numbers the forecasts, so that a late answer to an older one is dropped. */
   let latest = 0;
+  let typingTimer = 0;
 
   const isCall = (): boolean => isName(select.value.trim());
   const operation = (): Record<string, unknown> => ({
@@ -69,6 +73,13 @@ export function askCascade(session: DashboardSession, mesh: FeedHello, nowMs: ()
     if (mine === latest) outlook.textContent = text;
   }
 
+  function onInput(): void {
+    latest++;
+    outlook.textContent = "…";
+    clearTimeout(typingTimer);
+    typingTimer = window.setTimeout(forecast, TYPING_MS);
+  }
+
   function check(): void {
     if (select.value.trim() === "") throw new Error("Enter a selection.");
     if (message.value.trim() !== "") messageIn(message.value.trim());
@@ -78,19 +89,25 @@ export function askCascade(session: DashboardSession, mesh: FeedHello, nowMs: ()
 
   async function act(): Promise<Outcome> {
     // Without `hold`, the time "now" would run only `receive`, and no agent would act.
-    const args = { ...operation(), strategy: strategy.value, hold: true };
+    const args = {
+      ...operation(),
+      ...(lateness.value.trim() !== "" && { window: lateness.value.trim() }),
+      strategy: strategy.value,
+      hold: true,
+    };
+    const title = `Cascade to ${select.value.trim()}, issued at ${clockTime(nowMs(), nowMs())}`;
     const answer = await session.act<Scheduled>("cascade", args);
     const { scheduled } = answer.data;
-    if (scheduled === undefined) return answer;
+    if (scheduled === undefined) return { ...answer, title };
     const lines = [
       `Scheduled ${scheduled.id} for ${clockTime(scheduled.arrivalMs, nowMs())}.`,
       "It is listed under Waiting operations, and its result will be under Events.",
       ...(scheduled.isStored ? [] : ["It does not survive a restart of the mesh."]),
     ];
-    return { text: lines.join("\n") };
+    return { title, text: lines.join("\n") };
   }
 
-  for (const input of [select, message, at, verb]) input.addEventListener("change", forecast);
+  for (const input of [select, message, at, verb]) input.addEventListener("input", onInput);
   void forecast();
   const options = selections.map((value) => element("option", { value }));
   ask({
@@ -102,6 +119,7 @@ export function askCascade(session: DashboardSession, mesh: FeedHello, nowMs: ()
       element("datalist", { id: "cascade-selections" }, ...options),
       messageLabel,
       labelled("time", at),
+      labelled("window", lateness),
       labelled("verb", verb),
       labelled("strategy", strategy),
       outlook,

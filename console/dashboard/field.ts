@@ -9,6 +9,7 @@ import {
   type MeshSize,
   type Point,
   regionAt,
+  regionOfSector,
   treeNameOf,
 } from "./layout.ts";
 import type { Palette } from "./palette.ts";
@@ -215,18 +216,24 @@ export class Field {
     context.textBaseline = "alphabetic";
     context.fillStyle = INK[this.#theme];
     const wide = (layout.sectorWidth * scale) / ratio > 90;
+    const hasClusterNames = scale / ratio >= CLUSTER_NAMES_FROM;
+    const room = (layout.sectorWidth + SECTOR_GAP - 1) * scale;
+    const letters = Math.floor(room / context.measureText("m").width);
     for (let sector = 0; sector < layout.sectors; sector++) {
       const corner = layout.cornerOf(sector);
       const px = x + corner.x * scale;
       const py = y + corner.y * scale;
       if (px > this.#canvas.width || py > this.#canvas.height || py < 0) continue;
       if (px + layout.sectorWidth * scale < 0) continue;
-      const name = wide ? `sector-${sector + 1}` : String(sector + 1);
+      const region = regionOfSector(layout, sector);
+      if (hasClusterNames && region !== `sector-${sector + 1}`) continue;
+      // In a tree, a bare number would be taken for that of a cluster.
+      const name = layout.tree || wide ? fittedName(region, letters) : String(sector + 1);
       // Keep the name close to its agents, so that it is not mistaken for a label of the row above.
-      const lift = scale / ratio >= CLUSTER_NAMES_FROM ? 1.1 : 0.4;
+      const lift = hasClusterNames ? 1.1 : 0.4;
       context.fillText(name, px, py - Math.max(1, lift * scale));
     }
-    if (scale / ratio >= CLUSTER_NAMES_FROM) this.#nameClusters();
+    if (hasClusterNames) this.#nameClusters();
     if (scale / ratio >= AGENT_NAMES_FROM) this.#nameAgents();
   }
 

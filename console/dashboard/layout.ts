@@ -177,6 +177,13 @@ export function clustersIn(size: MeshSize, address: string): string[] {
     .map((cluster) => addressOfCluster(size, cluster));
 }
 
+/** What a sector's label stands for. A tree's operator knows a cluster that has a sector to itself only by its name. */
+export function regionOfSector(size: MeshSize, sector: number): string {
+  const address = `sector-${sector + 1}`;
+  const clusters = size.tree === undefined ? [] : clustersIn(size, address);
+  return clusters.length === 1 ? clusters[0] : address;
+}
+
 /**
  * The region that a cell without an agent stands for: the cluster below it, whose name is there, or else its sector.
  * Unless `hasClusterNames`, the gap above a sector has only the sector's name. Undefined between sectors.
@@ -191,7 +198,7 @@ export function regionAt(
     if (x < corner.x || x >= corner.x + layout.sectorWidth) continue;
     if (y < corner.y - SECTOR_GAP_Y || y >= corner.y + layout.sectorHeight) continue;
     const below = layout.agents[(y + 1) * layout.width + x] ?? -1;
-    if (below < 0 || (y < corner.y && !hasClusterNames)) return `sector-${sector + 1}`;
+    if (below < 0 || (y < corner.y && !hasClusterNames)) return regionOfSector(layout, sector);
     return addressOfCluster(layout, Math.floor(below / layout.agentsPerCluster));
   }
   return undefined;

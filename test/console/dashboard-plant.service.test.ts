@@ -147,7 +147,7 @@ test("a result that arrives during another question waits for its own dialog", a
   await dashboard.reads("#operation", "READY 6");
   expect(await page.textContent("#dialog")).toMatch(/Freeze the mesh\?(?!.*wave cascade)/s);
   await dashboard.confirm("MESH FROZEN");
-  await dashboard.reads("#dialog", /Run a cascade.*READY sync wave cascade to 6/s);
+  await dashboard.reads("#dialog", /Cascade to pump.*READY sync wave cascade to 6/s);
   expect(mesh.status().state).toBe("frozen");
 });
 
@@ -184,7 +184,6 @@ test("the map leads to a region, which names its failing agents and its breaker,
   };
   await expect(mesh.ask(PUMP, "<b>boom</b>")).rejects.toThrow();
   await mesh.circuits.trip("line-1", "a leak");
-  await clickLabel("sector-1");
   await clickLabel("line-1");
   await dashboard.reads("#agent", /Breaker.*OPEN.*a leak.*Failing agents.*line-1\/pump-2.*<b>boom/);
   await dashboard.reads("#health", /breakers.*line-1 OPEN/);
@@ -245,4 +244,79 @@ test("long names of small clusters do not overprint", async () => {
     labels.some(({ x, y }) => y === one.y && x > one.x && x < one.x + one.width),
   );
   expect(overlapping).toEqual([]);
+});
+
+test("the map names a town's cabinets, and a label acts on its cabinet", async () => {
+  const names = Array.from({ length: 40 }, (_, nth) => `cab${String(nth + 1).padStart(2, "0")}`);
+  const tree = Object.fromEntries(
+    names.map((name) => [name, { agents: { gateway: 1, pump: 49 } }]),
+  );
+  const { mesh, dashboard, page } = await open({ tree, schedules: {} });
+  const labels = await labelsOf(dashboard);
+  await dashboard.shoot("town");
+  expect(labels.map(({ text }) => text).sort()).toEqual(names);
+  const { x, y } = labels.find(({ text }) => text === "cab07") ?? expect.fail();
+  await page.click("#cells", { position: { x: x + 5, y: y - 3 } });
+  await page.click("#agent-route");
+  await dashboard.confirm("now avoids cab07");
+  expect(mesh.route.list()).toMatchObject([{ target: "cab07" }]);
+  await dashboard.reads("#agent", /Routed around.*Breakerclosed/);
+  await dashboard.reads("#health", "routed around: cab07");
+});
+
+test("the forecast follows the time while it is typed", async () => {
+  const { dashboard, page } = await open();
+  await enterCascade(dashboard, "in 9 hours");
+  await dashboard.reads("#dialog [role=status]", /T would be at .*, in (8h 59m|9h 0m)/);
+  await page.fill("[name=at]", "in 20 minutes");
+  await dashboard.reads("#dialog [role=status]", /T would be at .*, in (19m|20m)/);
+});
+
+test("a cascade's own result comes before one that has waited, and each names its selection", async () => {
+  const { dashboard, page } = await open();
+  const release = Promise.withResolvers<void>();
+  await page.route("**/v1/commands/cascade", async (route) => {
+    const response = await route.fetch();
+    if (route.request().postDataJSON().dryRun !== true) await release.promise;
+    await route.fulfill({ response });
+  });
+  await enterCascade(dashboard, "now");
+  await page.click("#dialog-confirm");
+  await enterCascade(dashboard, "in 9 hours");
+  await page.fill("[name=select]", "line-2");
+  const answered = page.waitForResponse(
+    (response) => response.request().headers()["mesh-action"] === "1",
+  );
+  release.resolve();
+  await (await answered).finished();
+  await dashboard.reads("#operation", "READY 6");
+  await page.click("#dialog-confirm");
+  await page.waitForSelector("#dialog .outcome");
+  expect(await page.textContent("#dialog")).toMatch(/Cascade to line-2.*Scheduled/s);
+  await page.click("#dialog-cancel");
+  await dashboard.reads("#dialog", /Cascade to pump.*READY sync wave cascade to 6/s);
+});
+
+test("after a restart, a cascade acts within its window, and one that has missed it is shown", async () => {
+  const dataDir = newDirectory();
+  const first = await open({ dataDir, schedules: {} });
+  await enterCascade(first.dashboard, "in 1 hour");
+  await first.page.fill("[name=window]", "soon");
+  await first.page.click("#dialog-confirm");
+  await first.dashboard.reads("#dialog [role=alert]", /window: expected/);
+  await first.page.fill("[name=at]", "in 12s");
+  await first.page.fill("[name=window]", "10 minutes");
+  await first.dashboard.confirm("Scheduled");
+  const atMs = Date.now() + 12_000;
+  const dusk = { id: "dusk", payload: { type: "set-speed", speed: 2 }, at: new Date(atMs) };
+  const stopped = expect(first.mesh.cascade(dusk, { select: "pump" })).rejects.toThrow();
+  await expect.poll(() => first.mesh.operations.list().length).toBe(2);
+  await first.mesh.stop({ deadlineMs: 0 });
+  await stopped;
+  await expect.poll(Date.now, { timeout: 30_000 }).toBeGreaterThan(atMs + 1_000);
+
+  const { dashboard, speed } = await open({ dataDir, schedules: {} });
+  await dashboard.reads("#events li", /operation failed.*dusk.*ended before it could begin/);
+  await dashboard.reads("#health", /could not begin.*dusk/);
+  await expect.poll(speed, { timeout: 30_000 }).toBe(3);
 });

@@ -17,7 +17,7 @@ interface Member {
   readonly lastError?: { readonly atMs: number; readonly message: string };
 }
 
-/** A freeze or breaker in the result of `status` for a sector or cluster. */
+/** A freeze, breaker or route in the result of `status` for a sector or cluster. */
 interface Barrier {
   readonly state: string;
   readonly what: string;
@@ -47,7 +47,7 @@ export async function regionDetails(
       (downReason !== undefined && !isUnprobed) ||
       (lastError !== undefined && page.nowMs() - lastError.atMs < RECENT_MS),
   );
-  const breakers = barriers.filter(({ state }) => state !== "FROZEN");
+  const breakers = barriers.filter(({ state }) => state === "OPEN" || state === "HALF_OPEN");
   const freezes = barriers.filter(({ state }) => state === "FROZEN");
   const clusters = clustersIn(page.size, address).map((name) => link(name, page.open));
   const rows = failing.slice(0, MAX_FAILING).map((member) => failingRow(member, page));
