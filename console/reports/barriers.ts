@@ -37,7 +37,11 @@ export function barriersOf(mesh: Mesh, place?: string): readonly Barrier[] {
   const all = [
     ...(mesh.status().frozen ?? []).map(freezeBarrier),
     ...mesh.circuits.list().flatMap(circuitBarrier),
-    ...mesh.route.list().map(routeBarrier),
+    // A route for one capability says what a class cannot do, and lets all other work through.
+    ...mesh.route
+      .list()
+      .filter(({ capability }) => capability === undefined)
+      .map(routeBarrier),
   ];
   if (place === undefined || all.length === 0) return all;
   const scopes = scopesOf(mesh, place);
@@ -69,14 +73,12 @@ function circuitBarrier(circuit: CircuitStatus): readonly Barrier[] {
   return [{ target, state, what: circuitLine(circuit), command }];
 }
 
-function routeBarrier({ target, capability, reason, sinceMs, conflictId }: AvoidedRoute): Barrier {
-  const only = capability === undefined ? "" : ` for ${capability}`;
+function routeBarrier({ target, reason, sinceMs, conflictId }: AvoidedRoute): Barrier {
   const why = reason === undefined ? "" : `: ${reason}`;
-  const what = `${shownAddress(target)} is routed around${only} since ${formatMoment(sinceMs)}${why}`;
-  const option = capability === undefined ? "" : ` --capability ${typedAddress(capability)}`;
+  const what = `${shownAddress(target)} is routed around since ${formatMoment(sinceMs)}${why}`;
   const command =
     conflictId === undefined
-      ? `route allow ${typedAddress(target)}${option}`
+      ? `route allow ${typedAddress(target)}`
       : `conflicts show ${conflictId}`;
   return { target, state: "AVOIDED", what, command };
 }
