@@ -248,6 +248,8 @@ test("rows, index fields and finished steps move between nodes, and are in their
 }, 240_000);
 
 test("a large row is stored once, and the next node reads it after a takeover", async () => {
+  // Of its own, because the other tests' role has no rights in the schema that this owner creates.
+  postgres.sql("CREATE DATABASE large_rows");
   const [root, mesh] = [temporaryDirectory(), `mesh-${meshes++}`];
   const start = (name) =>
     createMesh({
@@ -256,7 +258,7 @@ test("a large row is stored once, and the next node reads it after a takeover", 
       log: "silent",
       maxActive: 200,
       dataDir: join(root, name),
-      store: { url: postgres.url(), password: OWNER_PASSWORD, node: `${mesh}-${name}` },
+      store: { url: postgres.url("large_rows"), password: OWNER_PASSWORD, node: `${mesh}-${name}` },
       nodes: { mesh, name },
     });
   await using one = await start("one");

@@ -97,7 +97,7 @@ export class JoinedResults {
     const plain = new PayloadCodec().decodeBytes(all) as PlainResult;
     return fromPlain(plain, null, async (phase, { signal, at, timeoutMs } = {}) => {
       signal?.throwIfAborted();
-      // The node's next process numbers its results anew.
+      // The node's next process numbers its results from the start.
       if (this.#nodes.joined.others.get(node) !== key)
         throw new MeshError(
           "MESH_NODES_APART",
