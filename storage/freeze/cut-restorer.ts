@@ -312,11 +312,17 @@ function restoreMessage(
  * The first worker carries on the counts of all threads. Messages in flight are left out, because the worker that
  * recovers them counts them as accepted. So do the sectors that are resent the `carried` parts.
  */
-function restoreCounts(plan: MeshPlan, { counts, operations }: Cut, carried: number): void {
+function restoreCounts(
+  plan: MeshPlan,
+  { counts, messages, operations }: Cut,
+  carried: number,
+): void {
   const doubles = controlDoublesOf(plan.memory.control, 1);
   const deadLettered = counts.deadLettered + operations.length - carried;
   const accepted = counts.handled + counts.expired + deadLettered;
-  const restored = { ...counts, accepted, deadLettered, sent: counts.sent - carried, inFlight: 0 };
+  // Not the cut's `sent`, which may count frames that no thread will accept. The mesh would then never look idle.
+  const sent = accepted + messages.length;
+  const restored = { ...counts, accepted, deadLettered, sent, inFlight: 0 };
   for (const [name, counter] of Object.entries(COUNTERS))
     doubles[CONTROL_COUNTS_F64 + counter] = restored[name as keyof CutCounts];
 }

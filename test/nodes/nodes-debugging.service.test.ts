@@ -34,10 +34,12 @@ test("errors and aborts cross nodes", async () => {
   running.abort();
   await begun("forwarded");
   forwarded.abort();
-  expect(await call(a, far, { do: "events" })).toEqual([
-    "open",
+  const events = await call(a, far, { do: "events" });
+  expect(events.filter((event) => event.includes(" "))).toEqual([
     ...["begin running", "MESH_ABORTED running", "begin forwarded", "MESH_ABORTED forwarded"],
   ]);
+  // Each aborted turn is rolled back, which restores the state.
+  expect(events.filter((event) => event === "open")).toHaveLength(3);
   await until("nothing in flight", () => a.status().messages.inFlight === 0);
 
   const details = {

@@ -1,6 +1,8 @@
 // Stored accounts pay each other in virtual time, through crashes, stops, backups and changes of the tree.
 // `SEEDS=2000 npx vitest run stored-ledger.test` tries more seeds, and `SEEDS=1 SEED=77 TRACE=1` prints the steps of one.
 import { expect, test } from "vitest";
+import { restoreDump } from "../../named/stores/dump.ts";
+import { MemoryStore } from "../../named/stores/memory-store.ts";
 import { withoutOperations } from "../../runtime/backups/without-operations.ts";
 import { readTestOptions } from "../../testing/options.ts";
 import { TestRun } from "../../testing/test-run.ts";
@@ -55,6 +57,9 @@ async function runLedger(seed) {
       if (backup === undefined) return;
       await run.stop(0);
       auditor.emitted.clear();
+      // As in a new data directory.
+      run.machine.store = new MemoryStore();
+      await restoreDump(backup.stored, run.machine.store);
       await run.start(backup);
       auditor.startOver(await readBooks());
     },

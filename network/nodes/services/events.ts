@@ -1,3 +1,4 @@
+import { thrownMessage } from "../../../api/actor/error-details.ts";
 import type { MeshEvents } from "../../../api/mesh/mesh-events.ts";
 import { MeshListeners } from "../../../api/mesh/mesh-listeners.ts";
 import { type ForwardedEvent, RecentNodeEvents } from "../gateway/recent-events.ts";
@@ -12,6 +13,9 @@ const FORWARDED = [
   "quorumMissed",
 ] as const;
 
+/** Maximum names of unreached devices in an `aborted` event for other nodes. */
+const MAX_UNREACHED = 500;
+
 /** Delivers the events of all nodes to local listeners. Remote events arrive about a second late. */
 export class DistributedEvents {
   readonly recent: RecentNodeEvents = new RecentNodeEvents();
@@ -22,6 +26,8 @@ export class DistributedEvents {
     this.#local = local;
     for (const event of FORWARDED)
       local.on(event, (detail) => this.recent.add([event, detail] as ForwardedEvent));
+    // An operation with a distant T runs on the orchestrator's node, whichever node has called it.
+    local.on("aborted", (report) => this.recent.add(["aborted", shortened(report)]));
   }
 
   on<E extends keyof MeshEvents>(event: E, listener: (detail: MeshEvents[E]) => void): () => void {
@@ -38,6 +44,12 @@ export class DistributedEvents {
       this.#others.emit(event, detail as never);
     }
   }
+}
+
+function shortened(report: MeshEvents["aborted"]): MeshEvents["aborted"] {
+  const unreached = report.unreached.slice(0, MAX_UNREACHED);
+  const isComplete = report.isComplete && unreached.length === report.unreached.length;
+  return { ...report, reason: new Error(thrownMessage(report.reason, 500)), unreached, isComplete };
 }
 
 /** Prefixes worker and threat ids with the node's name, because each node numbers its own. */
