@@ -152,6 +152,11 @@ export class OverflowGauge {
     return Math.max(this.bytes / this.limitBytes, this.messages / this.#limitMessages);
   }
 
+  /** Whether {@link fill} has reached 1. It is cheap while the overflow is empty. */
+  get isFull(): boolean {
+    return this.messages > 0 && this.fill >= 1;
+  }
+
   /** For a row that gets another agent. */
   clearRow(row: number): void {
     this.delayedUntilMs[row] = 0;

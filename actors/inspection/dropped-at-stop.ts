@@ -5,8 +5,8 @@ import type { ThreadView } from "../thread/memory.ts";
 
 /** The messages that the mesh's stop has dropped; undefined if there are none. Call it once the workers have ended. */
 export function readDroppedAtStop(view: ThreadView): DroppedMessages | undefined {
+  if (!view.droppedAtStop.some((count) => count > 0)) return undefined;
   const rows = [...view.droppedAtStop.entries()].filter(([, count]) => count > 0);
-  if (rows.length === 0) return undefined;
   const count = rows.reduce((sum, [, each]) => sum + each, 0);
   const agents = mostAffected(rows.map(([row, each]) => [addressIn(view, row), each]));
   const most = Object.entries(agents).map(([agent, each]) => `${agent} (${each})`);

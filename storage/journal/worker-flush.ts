@@ -39,6 +39,11 @@ const MAX_UNPUBLISHED_CELLS = 1024;
 /** A complete flush leaves this much, for its own last entry and for what the next cycle must write in any case, cells. */
 const END_CELLS = 16;
 
+/** Whether an agent is in the list of changed states, and if so, whether the next flush still has to write its state. */
+const UNLISTED = 0;
+const CHANGED = 1;
+const REMOVED = 2;
+
 /** The collaborators of {@link WorkerFlush}. */
 export interface WorkerFlushParts {
   readonly thread: ThreadContext;
@@ -70,8 +75,10 @@ export class WorkerFlush implements FlushHooks {
   readonly #queue: EntryQueue;
   /** The flags that a message gets in the journal. A takeover repeats the turns that its copy lacks, with their tells. */
   readonly #entryFlags: number;
-  /** Agents whose state has changed since it was last written to the ring. */
-  #changed = new Set<number>();
+  /** The agents whose state has changed since the last flush, each once. A Set would cost a twentieth of a turn. */
+  readonly #changed: number[] = [];
+  /** By row: UNLISTED, CHANGED or REMOVED. */
+  readonly #stateOf: Uint8Array;
   /** The slots that have had a marked tell since the last flush, each once. */
   readonly #slots: number[] = [];
   readonly #isListed: Uint8Array;
@@ -94,6 +101,7 @@ export class WorkerFlush implements FlushHooks {
     this.#queue = new EntryQueue(thread, ring, fits);
     this.#entryFlags = FrameFlag.DURABLE | (thread.plan.hasNodes ? FrameFlag.PROVISIONAL : 0);
     this.#isListed = new Uint8Array((custody.words.length >> SLOT_SHIFT) + 1);
+    this.#stateOf = new Uint8Array(topology.rows);
     this.#markedIn = new Float64Array(topology.rows);
   }
 
@@ -124,18 +132,19 @@ export class WorkerFlush implements FlushHooks {
 
   /** Adds an agent's newest snapshot to the next flush. */
   addState(agent: number): void {
-    this.#changed.add(agent);
+    if (this.#stateOf[agent] === UNLISTED) this.#changed.push(agent);
+    this.#stateOf[agent] = CHANGED;
     this.mark(agent);
   }
 
   /** Whether the next flush has an agent's snapshot. */
   hasState(agent: number): boolean {
-    return this.#changed.has(agent);
+    return this.#stateOf[agent] === CHANGED;
   }
 
   /** Takes an agent's snapshot out of the next flush, because the ring has it or it was deleted. */
   removeState(agent: number): void {
-    this.#changed.delete(agent);
+    if (this.hasState(agent)) this.#stateOf[agent] = REMOVED;
   }
 
   addIfWaiting(slot: number): void {
@@ -270,17 +279,15 @@ export class WorkerFlush implements FlushHooks {
   }
 
   #writeStates(): boolean {
-    if (this.#changed.size === 0) return true;
+    const changed = this.#changed;
     let written = 0;
-    for (const agent of this.#changed) {
-      if (!this.#writeState(agent)) break;
-      written++;
+    for (; written < changed.length; written++) {
+      const agent = changed[written];
+      if (this.hasState(agent) && !this.#writeState(agent)) break;
+      this.#stateOf[agent] = UNLISTED;
     }
-    // Not cleared: V8 links a Set's old table to its new one, so every table would reach the old generation.
-    this.#changed = new Set(
-      written === this.#changed.size ? [] : [...this.#changed].slice(written),
-    );
-    return this.#changed.size === 0;
+    changed.copyWithin(0, written).length -= written;
+    return changed.length === 0;
   }
 
   #writeState(agent: number): boolean {
