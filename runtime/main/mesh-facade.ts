@@ -405,6 +405,8 @@ export abstract class MeshFacade {
 
   ref(address: string): ActorRef {
     const { thread, view } = this.#mainServices.dispatcher;
+    // A program may pass a ref, such as one of `select`.
+    if (typeof address === "number") return resolveRef(thread, address);
     if (!isName(view, checkType("address", address, "string"))) return resolveRef(thread, address);
     throw new UnknownActorError(
       address,

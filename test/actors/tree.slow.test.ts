@@ -101,6 +101,7 @@ test("the prompt reads names in sentences, and does not guess at a mistyped one"
   await call(mesh, "office/reader", { sensor: "s1" });
   expect(await typed("ask office/reader/s1 {}")).toContain('"name": "s1"');
   expect(await typed("inspect office/reader/s1")).toMatch(/address +spawned-\d+\/s1/);
+  expect(mesh.ref(mesh.ref("line-1/meter-1"))).toBe(mesh.ref("line-1/meter-1"));
   expect(await typed("status line")).toContain("6/6 agents active");
   for (const line of ["inspect line", "freeze line", "freeze meter"])
     expect(await typed(line)).toMatch(/^error: .*line-1/);
