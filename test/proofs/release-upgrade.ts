@@ -50,7 +50,11 @@ const UPGRADES: readonly Upgrade[] = [
   { fault: "stopped in turn", stop: stopInTurn },
   { fault: "killed", stop: (nodes) => Promise.all(nodes.map((node) => node.kill())) },
   { fault: "stopped together, with JetStream", stop: stopTogether, sharedStore: "jetstream" },
-  { fault: "stopped in turn, replaced without disks, and their operations issued again", stop: stopInTurn, isHosted: true },
+  {
+    fault: "stopped in turn, replaced without disks, and their operations issued again",
+    stop: stopInTurn,
+    isHosted: true,
+  },
 ];
 
 /** Builds the release in `directory`, with this commit's test program. */

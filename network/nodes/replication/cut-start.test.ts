@@ -1,5 +1,6 @@
 import { assert, test } from "vitest";
 import type { LeaseWrite, NodeRecord } from "../leases/lease-records.ts";
+import { NODE_PROTOCOL } from "../leases/lease-records.ts";
 import { SectorLeases } from "../leases/sector-leases.ts";
 import { initializeAll, type StartPorts } from "./cut-start.ts";
 
@@ -7,7 +8,13 @@ test("a running mesh's data on the server is not invalidated, even if its leases
   const leases = new SectorLeases({ name: "b", incarnation: "b1", sectors: 1, leaseMs: 1_000 });
   let revision = 0;
   const hear = (beat: number, nowMs: number): void => {
-    const word: NodeRecord = { incarnation: "a1", beat, state: "alive", leaseMs: 8_000 };
+    const word: NodeRecord = {
+      incarnation: "a1",
+      beat,
+      state: "alive",
+      leaseMs: 8_000,
+      protocol: NODE_PROTOCOL,
+    };
     leases.onEntry("node.a", word, ++revision, nowMs);
   };
   hear(1, 0);
