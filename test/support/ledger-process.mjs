@@ -32,7 +32,9 @@ async function drive({ stateBytes, killsWorkers, backUpTo, end, ms }) {
   });
   repeat(() => teller.drawNumber().then(() => sleep(1)));
   // A cascade that a stop cuts off would keep the tree from changing.
-  if (end === "kill") repeat(() => teller.cascade(Math.random() < 0.5 ? 0 : 100));
+  // It is refused at once during a backup, and without the pause this loop would keep that from ending.
+  if (end === "kill")
+    repeat(() => teller.cascade(Math.random() < 0.5 ? 0 : 100).then(() => sleep(1)));
   if (killsWorkers)
     repeat(async () => {
       await sleep(100 + Math.random() * 300);
