@@ -3,6 +3,7 @@ import {
   CUSTODY_CHUNK_BYTES,
   CUSTODY_MIN_SLOT_BYTES,
   inCells,
+  NOTE_TYPE,
   SLOT_AUX,
   SLOT_DEATHS,
   SLOT_FRAME,
@@ -236,22 +237,23 @@ export class Custody {
 
   /** Sorts all slots by their state. `onUnused` gets those that are free, were never committed, or are superseded. */
   #collect(committed: number, onUnused: (slot: number) => void): RecoveredSlots {
-    const [messages, payloads, belongings, outgoing]: number[][] = [[], [], [], []];
+    const [messages, payloads, belongings, notes, outgoing]: number[][] = [[], [], [], [], []];
     const checkpoints = new Map<number, number>();
     this.#slabs.forEach((slot) => {
       const state = this.#survivesAs(slot, committed);
       if (state === SlotState.QUEUED) messages.push(slot);
       else if (state === SlotState.PAYLOAD) payloads.push(slot);
-      else if (state === SlotState.RESOURCE) belongings.push(slot);
+      else if (state === SlotState.RESOURCE)
+        (this.typeOf(slot) === NOTE_TYPE ? notes : belongings).push(slot);
       else if (state === SlotState.OUTGOING) outgoing.push(slot);
       else {
         const unused = state === SlotState.CHECKPOINT ? this.#keepNewest(slot, checkpoints) : slot;
         if (unused !== undefined) onUnused(unused);
       }
     });
-    for (const slots of [messages, belongings, outgoing])
+    for (const slots of [messages, belongings, notes, outgoing])
       slots.sort((a, b) => this.rankOf(a) - this.rankOf(b));
-    return { messages, payloads, checkpoints, belongings, outgoing };
+    return { messages, payloads, checkpoints, belongings, notes, outgoing };
   }
 
   /** A slot's state as of the last committed cycle; FREE if it does not survive. */
@@ -302,6 +304,8 @@ export interface RecoveredSlots {
   readonly checkpoints: ReadonlyMap<number, number>;
   /** Agents' resources (`actor-resource.ts`), in the order in which they were stored. */
   readonly belongings: readonly number[];
+  /** The notes of open turns (`turn-notes.ts`), oldest first. */
+  readonly notes: readonly number[];
   /** Outgoing messages that wait for their lane, oldest first. */
   readonly outgoing: readonly number[];
 }

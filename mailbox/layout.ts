@@ -214,12 +214,15 @@ export const SLOT_LANE = 4;
 export const SLOT_POSITION = 5;
 /** Index of a checkpoint's agent, or of a message's target. */
 export const SLOT_OWNER = 6;
-/** For a payload: its reference count. For an operation: word offset of its bitmaps. For a checkpoint: its bytes. For a marked tell: the cycle that has journaled it. */
+/** For a payload: its reference count. For an operation: word offset of its bitmaps. For a checkpoint: its bytes. For a marked tell: the cycle that has journaled it. For an ask: whether its turn has notes. */
 export const SLOT_AUX = 7;
 /** Float64 index in the slot: rank in the order of acceptance. */
 export const SLOT_ORDER_F64 = 4;
 export const SLOT_FRAME = 10;
 export const SLOT_HEADER_BYTES = 40;
+
+/** The type word of a RESOURCE slot that has a turn's note: see `turn-notes.ts`. */
+export const NOTE_TYPE = -1;
 
 export const SlotState = {
   FREE: 0,

@@ -22,7 +22,7 @@ import { fromUser, resolve, resolveRef } from "../cell/resolve.ts";
 import { warnOncePerWorker } from "../cell/warn-once.ts";
 import type { Hooks } from "../hooks.ts";
 import { delegateFor } from "../messaging/agent-delegations.ts";
-import type { AskSender } from "../messaging/ask-sender.ts";
+import type { AskSender, KeptAskOptions } from "../messaging/ask-sender.ts";
 import { bytesOfToken, type CapabilityGuard, isEnclosing } from "../messaging/capability-guard.ts";
 import { SlotEnvelope } from "../messaging/envelope.ts";
 import type { ReplyRouter } from "../messaging/reply-router.ts";
@@ -191,7 +191,8 @@ export class ActorHost implements CellHost {
     this.thread.readClock();
     const index = resolve(this.thread, this.#targetOf(cell, target));
     const tag = tagOf(this.thread.view.topology, target);
-    return this.#askSender.open(cell.self, index, message, options, cell, tag);
+    const onOpen = (options as KeptAskOptions | undefined)?.onOpen;
+    return this.#askSender.open(cell.self, index, message, options, cell, tag, onOpen);
   }
 
   tellSelf({ self }: AgentCell, message: unknown, key: number): Receipt {

@@ -33,6 +33,12 @@ export interface TaskAskOptions extends AskOptions {
   readonly isTask?: boolean;
 }
 
+/** The options of an ask whose sender needs its id: see `AnswerKeeper`. */
+export interface KeptAskOptions extends AskOptions {
+  /** Called with the ask's id, before its message is sent. */
+  readonly onOpen?: (id: number) => void;
+}
+
 /** The collaborators of {@link AskSender}. */
 export interface AskSenderParts {
   readonly thread: ThreadContext;

@@ -37,10 +37,29 @@ export interface Asker {
   readonly beganMs: number;
 }
 
+/** An answer as it travels: `flag` says why an ask has failed. */
+export interface SentAnswer {
+  readonly agent: number;
+  readonly trinary: number;
+  readonly flag: number;
+  readonly value: unknown;
+}
+
+/** Keeps the answers of some asks beyond the death of their thread, so that its successor need not ask again. */
+export interface AnswerKeeper {
+  has(id: number): boolean;
+  /**
+   * Called at least once for each answer to such an ask. `isLocal` is true if it depends on this thread's open cycle.
+   * Returns the id of the ask that now waits for it.
+   */
+  keep(id: number, answer: SentAnswer, isLocal: boolean): number;
+}
+
 /** Routes the answers of finished turns to their askers, on this thread or another. */
 export class ReplyRouter implements AskEnd {
   /** This thread's asks that wait for an answer. */
   readonly asks: PendingAsks;
+  keeper: AnswerKeeper | undefined = undefined;
   readonly #thread: ThreadContext;
   readonly #hooks: ReplyRouterParts["hooks"];
   readonly #payloadReader: PayloadReader;
@@ -145,8 +164,9 @@ export class ReplyRouter implements AskEnd {
     const deadlineMs = Frame.deadlineMs(doubles, at);
     const { thread, topology, waits } = this.#thread.view;
     if (asker < 0 || threadOfAsker(this.#thread.view, asker) === thread) {
-      // This asker does not outlive the thread.
       const copy = this.copyOf(value);
+      // The callback below does not outlive the thread, whereas the turn's commit does.
+      if (this.keeper?.has(id)) this.keeper.keep(id, { agent, trinary, flag, value: copy }, true);
       const hold = this.#outbox.posts.answerHolds?.take(agent, deadlineMs);
       // A held answer must not look like a wait, or the agent's next turn could seem to close a cycle.
       if (hold !== undefined && asker >= 0) waits.settle(asker, agent, edge);
@@ -239,8 +259,11 @@ export class ReplyRouter implements AskEnd {
     const isUnstored = this.#isAheadOfDisk(agent);
     if (threadOfAsker(view, asker) === view.thread) {
       if (isUnstored) this.#hooks.journal?.flush?.mark(asker);
-      if (flag !== 0) this.asks.reject(id, this.#refusal(agent, flag, value));
-      else this.#settle(id, trinary, this.copyOf(value));
+      const copy = flag === 0 ? this.copyOf(value) : value;
+      const waiting = this.keeper?.has(id)
+        ? this.keeper.keep(id, { agent, trinary, flag, value: copy }, true)
+        : id;
+      this.deliver(waiting, agent, trinary, flag, copy);
       return;
     }
     const priority = answerPriority(urgency, trinary);
@@ -283,15 +306,19 @@ export class ReplyRouter implements AskEnd {
     const { freezeGate, journal } = this.#hooks;
     if ((frameFlags(type) & FrameFlag.DURABLE) !== 0)
       journal?.flush?.mark(Frame.target(ring.words, word));
-    if (freezeGate.isFrozen) freezeGate.whenRunning(() => this.#arrived(agent, id, type, value));
-    else this.#arrived(agent, id, type, value);
+    const trinary = frameTrinary(type);
+    const flag = frameFlags(type) & (FrameFlag.FAILED | FrameFlag.REFUSED);
+    const waiting = this.keeper?.has(id)
+      ? this.keeper.keep(id, { agent, trinary, flag, value }, false)
+      : id;
+    if (!freezeGate.isFrozen) this.deliver(waiting, agent, trinary, flag, value);
+    else freezeGate.whenRunning(() => this.deliver(waiting, agent, trinary, flag, value));
   }
 
-  #arrived(agent: number, id: number, type: number, value: unknown): void {
-    const flags = frameFlags(type);
-    if ((flags & (FrameFlag.FAILED | FrameFlag.REFUSED)) !== 0)
-      this.asks.reject(id, this.#refusal(agent, flags, value));
-    else this.#settle(id, frameTrinary(type), value);
+  /** Ends this thread's ask `id` with the answer of `agent`, unless it has ended. */
+  deliver(id: number, agent: number, trinary: number, flag: number, value: unknown): void {
+    if (flag !== 0) this.asks.reject(id, this.#refusal(agent, flag, value));
+    else this.#settle(id, trinary, value);
   }
 
   #settle(id: number, trinary: number, value: unknown): void {

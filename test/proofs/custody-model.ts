@@ -313,7 +313,14 @@ export function recovered(memory: SharedArrayBuffer, cycle: number): Successor {
   // A read-only survey from another thread sees the same state, and changes nothing.
   const seen = new Custody(memory).survey(cycle);
   const { messages, payloads, checkpoints } = custody.recover(cycle);
-  expect(seen).toEqual({ messages, payloads, checkpoints, belongings: [], outgoing: [] });
+  expect(seen).toEqual({
+    messages,
+    payloads,
+    checkpoints,
+    belongings: [],
+    notes: [],
+    outgoing: [],
+  });
   const slots = new Map<number, { slot: number; bytes: number }>();
   const idOf = (slot: number): number => {
     const bytes = custody.words[slot + SLOT_FRAME];
