@@ -25,6 +25,7 @@ import {
 import { defaultSpawnCapacity } from "../../coordination/topology/spawn-capacity.ts";
 import {
   BASE_SPAWN_CAPACITY,
+  isNamedRow,
   sectorOf,
   type Topology,
   topologySize,
@@ -114,6 +115,9 @@ export function takeCut(
   for (let thread = 1; thread < plan.threads; thread++) readLanes(thread, into);
   for (let thread = 1; thread < plan.threads; thread++) readOutgoing(thread, into);
   const waiting = messages.length + operations.length - accepted;
+  const kept = messages.filter((message) => !isAwaitedCall(view.topology, message));
+  const totals = readTotals(into, accepted, waiting);
+  const dropped = messages.length - kept.length;
   const { classes } = plan.topology;
   const spawnCapacity = storedSpawnCapacity(plan, view);
   return withChildRows({
@@ -127,7 +131,7 @@ export function takeCut(
     epoch: highestEpoch(plan.memory.control, plan.threads, 0),
     shapes: view.shapes.read(),
     snapshots: snapshots.sort((a, b) => a.agent - b.agent),
-    messages,
+    messages: kept,
     ...(deadLetters.length > 0 && { deadLetters }),
     belongings,
     operations,
@@ -137,8 +141,17 @@ export function takeCut(
     arrivals: { kind: plan.predictor, shares: readArrivals(plan, view) },
     routes,
     guards,
-    counts: readTotals(into, accepted, waiting),
+    counts: { ...totals, inFlight: totals.inFlight - dropped, expired: totals.expired + dropped },
   });
+}
+
+/**
+ * A cut leaves out the awaited calls of named agents, as a crash does. Their callers are not in it, their arguments must
+ * not reach the disk, and an action that has begun would repeat its own calls. A run continues from its rows.
+ */
+function isAwaitedCall(topology: Topology, { kind, target }: CutMessage): boolean {
+  const isOfSector = target >= topology.coordinatorBase && target < topology.orchestrator;
+  return kind === "ask" && topology.named > 0 && (isOfSector || isNamedRow(topology, target));
 }
 
 /** A capacity that the user chose is kept. Of the default, which depends on the machine, only the used part is. */
