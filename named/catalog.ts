@@ -149,8 +149,9 @@ function entryOf(
     const { input, act } = parts;
     const first = (parts.run ?? parts.prepare ?? parts.read) as ActionFunction;
     const bound = first.bind(isPlain ? given : value);
-    const run = input === undefined ? bound : withValidation(label, input, bound);
     const stream = isGenerator(first);
+    const validate = stream || parts.read !== undefined ? withValidation : withFirstOutput;
+    const run = input === undefined ? bound : validate(label, input, bound);
     outline.actions[action] = {
       stream,
       validated: input !== undefined,
@@ -256,6 +257,28 @@ function sampleState({ state }: Kind, codec: StateCodec): Uint8Array | undefined
 
 function sampleFields(kind: Kind, state: unknown): string[] {
   return attempt(() => Object.keys(kind.index?.(state ?? {}) as object)) ?? [];
+}
+
+/** What the `ctx` of an action that can become a run does for its schema: see `runs/schema-output.ts`. */
+export interface OutputKeeper {
+  noteOutput(output: unknown): void;
+  storedOutput(given: unknown): { readonly value: unknown } | undefined;
+}
+
+/** Like {@link withValidation}, but a replay gets the schema's first output, and is not validated again. */
+function withFirstOutput(
+  label: string,
+  schema: StandardSchema,
+  action: ActionFunction,
+): ActionFunction {
+  const validated = withValidation(label, schema, (ctx, output) => {
+    (ctx as KindContext & OutputKeeper).noteOutput(output);
+    return action(ctx, output);
+  });
+  return (ctx, given) => {
+    const stored = (ctx as KindContext & OutputKeeper).storedOutput(given);
+    return stored === undefined ? validated(ctx, given) : action(ctx, stored.value);
+  };
 }
 
 function withValidation(

@@ -30,6 +30,7 @@ import { ConcurrentReads } from "./reads/concurrent-reads.ts";
 import { AgentProgress } from "./reads/progress.ts";
 import { deviceHost } from "./remote/device-host.ts";
 import type { RemoteKindSettings } from "./remote/protocol.ts";
+import { CustodyLogs } from "./runs/ordinary/custody-log.ts";
 import type { Run } from "./runs/run.ts";
 import { StoredErrors } from "./runs/stored/stored-errors.ts";
 import { BlockedCalls } from "./runs/waiting/blocked-calls.ts";
@@ -223,7 +224,7 @@ export function buildComponents(
     ),
   );
   const stubs = new Stubs(outline, view.topology);
-  const onRun = (run: Run): void => earlyCalls.onRun(run);
+  const onRun = (run: Run, isNew: boolean): void => earlyCalls.onRun(run, isNew);
   const onLongWait = (run: Run): void => {
     blockedCalls.watch(run);
     reads.onLongWait(run.transaction.activation);
@@ -235,6 +236,7 @@ export function buildComponents(
     errors,
     mistakes,
     events,
+    custodyLogs: new CustodyLogs(base),
     onRun,
     onLongWait,
     interrupts,

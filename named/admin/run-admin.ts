@@ -14,7 +14,14 @@ import { anyValueOf, rangesOf } from "../queries/conditions.ts";
 import { RUNS_FIELD } from "../queries/fields.ts";
 import { unreceivedIn } from "../runs/signals.ts";
 import { hasExpired } from "../runs/stored/kept-runs.ts";
-import { CANCEL, type Entry, isReceipt, RESUME, type RunRecord } from "../runs/stored/records.ts";
+import {
+  CANCEL,
+  type Entry,
+  isOfRun,
+  isReceipt,
+  RESUME,
+  type RunRecord,
+} from "../runs/stored/records.ts";
 import { RunRows } from "../runs/stored/run-rows.ts";
 import { StoredErrors } from "../runs/stored/stored-errors.ts";
 import { warnOfDamage } from "../stores/damage.ts";
@@ -72,7 +79,7 @@ export function runAdmin(parts: RunAdminParts): Runs {
   async function recordsOf(name: string): Promise<RunRecord[]> {
     const { clock } = main.thread.ports;
     return (await rowsOf(name).records())
-      .filter((record) => record.status !== "finished" && !hasExpired(record, clock))
+      .filter((record) => isOfRun(record) && !hasExpired(record, clock))
       .sort((a, b) => a.startedMs - b.startedMs);
   }
 

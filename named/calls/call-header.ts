@@ -20,10 +20,12 @@ export interface HeaderFields extends CallOrigin {
   /** The call fails with MESH_NOT_FOUND instead of creating an agent that does not exist. */
   readonly mustExist?: boolean;
   /**
-   * A run generated the idempotency key. A repeat may then have other arguments, and the result of a call that changes
-   * nothing is not stored.
+   * The calling action's history generated the idempotency key. A repeat may then have other arguments, and the result of
+   * a call that changes nothing is not stored.
    */
   readonly isRunCall?: boolean;
+  /** With `isRunCall`: the calling action is no run, so its key does not make this call one either. */
+  readonly isOrdinaryCall?: boolean;
   /** The id of a stored run to continue. The call applies only if the run's count of failures equals `failures`. */
   readonly run?: string;
   readonly failures?: number;

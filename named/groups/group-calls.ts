@@ -64,8 +64,10 @@ export interface GroupCall {
   readonly send?: SendAll;
   /** Called with a function that reads the current counts. Set only if the call has an `onProgress` option. */
   readonly onCounting?: OnCounting;
-  /** Set if a run makes the call: the idempotency key that is sent to each agent. */
+  /** Set if the calling action's history is kept: the idempotency key that is sent to each agent. */
   readonly key?: string;
+  /** With `key`: that action is no run. */
+  readonly isOrdinaryCall?: boolean;
   /** Set by a run's `all` on services. */
   readonly requestKey?: RequestKey;
   /**
@@ -101,6 +103,7 @@ export function groupHeader({
   origin,
   caller,
   key,
+  isOrdinaryCall,
   requestKey,
 }: GroupCall): CallHeader | undefined {
   if (requestKey !== undefined) return { requestKey };
@@ -110,6 +113,7 @@ export function groupHeader({
     ...fields,
     ...(caller !== undefined && { address: caller }),
     ...(key !== undefined && { idempotencyKey: key, isRunCall: true }),
+    ...(isOrdinaryCall && { isOrdinaryCall }),
   };
 }
 

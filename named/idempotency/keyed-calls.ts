@@ -162,6 +162,7 @@ export function onceByKey(
   const usage = new AgentTable<string, number>(parts, scope, TABLE);
   return async (ctx, ...args) => {
     const digest = isRunCall ? "" : argumentsDigest(codec, args);
+    if (!isRunCall) transaction.argumentsDigest = digest;
     const nowMs = wallNowMs(ctx.clock);
     const { first, row, expired } = await lookUp(
       table,

@@ -1,4 +1,4 @@
-import type { Entry, StoredRun } from "./stored/records.ts";
+import { type Entry, isEffect, type StoredRun } from "./stored/records.ts";
 
 type Asked = Pick<Entry, "type" | "name">;
 
@@ -7,7 +7,10 @@ type Asked = Pick<Entry, "type" | "name">;
  * outcomes does not reveal.
  */
 export class Departures {
-  /** Steps that an earlier attempt began and did not finish, and that the code has not asked for again. */
+  /**
+   * Steps that an earlier attempt began and did not finish, and that the code has not asked for again. For an ordinary
+   * action, which has no steps, these are its calls.
+   */
   readonly begun: Set<Entry> = new Set();
   /**
    * Whether the last attempt ended by a crash or a suspension, not by a failure. The code then sees the same data, and
@@ -23,15 +26,19 @@ export class Departures {
   readonly #reuses = new Map<string, number>();
 
   readonly #hasStateChanged: boolean;
+  readonly #isOrdinary: boolean;
 
   /** `hasStateChanged` is true if the agent's state at this retry differs from its state at the last attempt. */
   constructor(stored: Pick<StoredRun, "record" | "entries"> | undefined, hasStateChanged: boolean) {
     this.#hasStateChanged = hasStateChanged;
     this.#wasCutOff = stored?.record.status === "open" && stored.record.failures === 0;
     this.#hasDeparted = stored?.record.errorCode === "MESH_STEP_ORDER";
+    this.#isOrdinary = stored?.record.status === "ordinary";
     const names = new Set<string>();
     for (const entry of stored?.entries ?? []) {
-      const { type, name, parent, order, seen } = entry;
+      const { type, name, parent, order, seen, isUnchanged } = entry;
+      const isOpen = seen !== undefined && order === undefined && !isUnchanged;
+      if (this.#isOrdinary && isOpen && isEffect(type)) this.begun.add(entry);
       if (type !== "step" || parent >= 0 || (order ?? seen) === undefined) continue;
       if (!hasStateChanged) {
         if (order === undefined) this.begun.add(entry);
@@ -63,7 +70,7 @@ export class Departures {
    */
   get isStepMissing(): boolean {
     if (this.#hasDeparted) return [...this.begun].some(({ endedMs }) => endedMs === undefined);
-    return this.#wasCutOff && this.begun.size > 0;
+    return (this.#wasCutOff || this.#isOrdinary) && this.begun.size > 0;
   }
 
   /**
@@ -71,6 +78,7 @@ export class Departures {
    * asks for that step.
    */
   replaces({ type }: Asked): boolean {
+    if (this.#isOrdinary) return this.begun.size > 0 && isEffect(type);
     return this.begun.size > 0 && (type === "step" || (type === "call" && this.isStepMissing));
   }
 

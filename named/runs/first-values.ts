@@ -12,10 +12,15 @@ interface SeededRun {
   amend(fields: Partial<RunRecord>): void;
 }
 
-/** The seed of `ctx.random`, which is the same in every attempt of a run. */
+/** The seed of `ctx.random`, if an attempt has needed one. */
+export function drawnSeedOf(transaction: Transaction): string | undefined {
+  return (transaction.run as SeededRun | undefined)?.stored?.record.seed ?? seeds.get(transaction);
+}
+
+/** The seed of `ctx.random`, which is the same in every attempt of a kept history. */
 export function seedOf(transaction: Transaction): string {
   const run = transaction.run as SeededRun | undefined;
-  const known = run?.stored?.record.seed ?? seeds.get(transaction);
+  const known = drawnSeedOf(transaction);
   if (known !== undefined) return known;
   const { newSecret, random } = transaction.cell.host.thread.ports;
   const seed = newSecret?.() ?? `${random.next()} ${random.next()}`;

@@ -7,7 +7,10 @@ import { keyOf, originOf } from "./stored/kept-runs.ts";
 import { RUN_FORMAT, type RunRecord } from "./stored/records.ts";
 import type { LogParts } from "./stored/run-log.ts";
 
-/** The record of a run that is stored for the first time. `startedMs` is ms since the epoch. */
+/** How long the history of an interrupted ordinary action waits for a copy of its call, ms. */
+const ORDINARY_KEEP_MS = 86_400_000;
+
+/** The record of a history that is stored for the first time. `startedMs` is ms since the epoch. */
 export function firstRecord(
   { thread, codec }: LogParts,
   transaction: Transaction,
@@ -40,6 +43,11 @@ export function firstRecord(
     isFirst: !transaction.activation.exists,
     request: idempotencyKey === undefined || isRunCall ? undefined : argumentsDigest(codec, args),
   };
+}
+
+/** The same record for an ordinary action, at `nowMs` since the epoch. */
+export function ordinaryRecord(record: RunRecord, nowMs: number): RunRecord {
+  return { ...record, status: "ordinary", updatedMs: nowMs, expiresMs: nowMs + ORDINARY_KEEP_MS };
 }
 
 /** The record of a stored run that continues: one that was open wakes, and one that had failed is retried. */

@@ -14,7 +14,7 @@ import {
 } from "./stored/records.ts";
 import { replaceLabel } from "./wait-labels.ts";
 
-/** Starts a run's operations in order, each with its id, and once the history before it is on disk. */
+/** Starts a run's operations in order, each with its id, and once the history before it is kept. */
 export class OperationStarter {
   readonly #parts: RunParts;
   readonly #storedIds: ReadonlySet<string | undefined> | undefined;
@@ -38,6 +38,7 @@ export class OperationStarter {
 
   /** Starts an operation, and calls {@link RunHistory.settle} when it has ended. */
   start(wait: Wait): void {
+    this.#run.retryCheck?.onReplayEnd();
     if (isTimer(wait.operation.type)) this.#launch(wait, wait.operation.start);
     // Start in a microtask: a step begun in the same tick makes the call a run, and this operation then needs an id.
     else if (this.#starts.push(wait) === 1) queueMicrotask(() => this.startOperations());
@@ -50,7 +51,8 @@ export class OperationStarter {
     this.#starts = [];
     let mustWrite = false;
     for (const wait of waits) mustWrite = this.#prepare(wait) || mustWrite;
-    if (!mustWrite) {
+    if (!mustWrite || !this.#run.writesRows) {
+      if (mustWrite) void this.#run.flushSoon();
       for (const wait of waits) this.#launch(wait, wait.operation.start);
       return;
     }
@@ -100,13 +102,16 @@ export class OperationStarter {
       return false;
     }
     const isNew = entry.attempts === 0 || entry.isUnchanged === true;
-    if (this.#run.isRun) entry.request ??= operation.request?.();
+    if (this.#run.isKept) entry.request ??= operation.request?.();
     if (isNew && (this.#run.isRun || type === "step" || type === "tool"))
       entry.id ??= this.#idOf(entry, history);
-    if (this.#run.isRun) operation.prepare?.(entry);
+    // The called agent stores this id, so it must reveal nothing of an ordinary action's arguments.
+    else if (isNew && (type === "call" || operation.changesAgents) && this.#run.writesRows)
+      entry.id ??= digestOf(`${this.#run.id} ${entry.position}`);
+    if (this.#run.isKept) operation.prepare?.(entry);
     if (isEffectful && entry.order === undefined) history.actOn(entry, wait.askedAfter);
     this.#run.touch(entry);
-    return this.#run.isRun && (isEffectful || type === "model");
+    return this.#run.isKept && (isEffectful || type === "model");
   }
 
   /**
@@ -155,7 +160,7 @@ export class OperationStarter {
         continue;
       }
       // Store the failed run, so that its next attempt knows that this call was sent.
-      if (this.#prepare(wait) && hasFailed) this.#run.openLog();
+      if (this.#prepare(wait) && hasFailed && this.#run.writesRows) this.#run.openLog();
       this.#launch(wait, startLate);
     }
   }

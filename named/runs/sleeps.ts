@@ -4,6 +4,7 @@ import { untilAborted } from "../../platform/until-aborted.ts";
 import type { Transaction } from "../transaction.ts";
 import type { Operation, Wait } from "./operation.ts";
 import type { Run } from "./run.ts";
+import { LONG_SLEEP_MS } from "./stored/records.ts";
 import { labelOf } from "./wait-labels.ts";
 
 /**
@@ -26,7 +27,7 @@ export function delayOf(time: number | Date, nowMs: number): number {
 /** `ctx.sleep`, for a delay in ms or until a date. Throws InvalidOptionError. */
 export function sleeping(run: Run, given: number | Date): Operation {
   const time = given instanceof Date ? new Date(given) : given;
-  delayOf(time, run.wallMs());
+  const isLongWait = delayOf(time, run.wallMs()) >= LONG_SLEEP_MS;
   const start = (wait: Wait): Promise<void> => {
     const { entry } = wait;
     const nowMs = run.wallMs();
@@ -45,7 +46,7 @@ export function sleeping(run: Run, given: number | Date): Operation {
     const dueMs = entry.dueMs ?? entry.startedMs + delayMs;
     return idleFor(run, wait, Math.max(0, dueMs - Math.max(nowMs, entry.startedMs)));
   };
-  return { type: "sleep", name: "", start };
+  return { type: "sleep", name: "", isLongWait, start };
 }
 
 /** Like {@link sleepFor}, until a time in ms since the epoch. The run may be suspended meanwhile. */

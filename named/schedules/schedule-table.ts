@@ -124,6 +124,11 @@ export function isPeriodic({ everyMs, cron }: ScheduleEntry): boolean {
   return everyMs > 0 || cron !== undefined;
 }
 
+/** Whether the next period replaces a call that has failed. A longer period is treated as one of `cron`. */
+export function isFrequent({ everyMs }: ScheduleEntry): boolean {
+  return everyMs > 0 && everyMs < 60_000;
+}
+
 /** The table after its first call has run at `nowMs`. That call is removed or, if periodic, moved to its next time. */
 export function afterRun(table: ScheduleTable, nowMs: number): ScheduleTable {
   const [call, ...calls] = table.calls;

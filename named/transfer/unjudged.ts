@@ -3,7 +3,7 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import { anyValueOf, type Condition, parseWhere, rangesOf } from "../queries/conditions.ts";
 import { isAbsentIn, RUNS_FIELD, SIGNATURE, UNINDEXED_FIELD } from "../queries/fields.ts";
-import type { RunRecord } from "../runs/stored/records.ts";
+import { isOfRun, type RunRecord } from "../runs/stored/records.ts";
 import { RunRows } from "../runs/stored/run-rows.ts";
 import type { IndexHit } from "../stores/index-entries.ts";
 import { rangeAfter } from "../stores/ordered-keys.ts";
@@ -81,7 +81,7 @@ export async function firstRuns(
     const records = await new RunRows(ports, { activation }).records();
     const run =
       records.find(({ status, isFirst }) => status === "open" && isFirst) ??
-      records.find(({ status }) => isAbsent && status !== "finished");
+      records.find((record) => isAbsent && isOfRun(record));
     if (run !== undefined) found.set(name, run);
   }
   for await (const page of hitsOf(ports.store, kind, anyValueOf(RUNS_FIELD)))

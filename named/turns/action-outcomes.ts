@@ -23,6 +23,7 @@ import type { ConcurrentReads } from "../reads/concurrent-reads.ts";
 import { statusOfOpen } from "../runs/calls/child-answers.ts";
 import {
   type Fate,
+  failOrdinary,
   failRun,
   fateOf,
   finishRun,
@@ -34,7 +35,14 @@ import type { Run } from "../runs/run.ts";
 import type { EarlyCalls } from "../runs/waiting/early-calls.ts";
 import type { SignalDelivery } from "../runs/waiting/signal-delivery.ts";
 import { RunSuspension } from "../runs/waiting/suspensions.ts";
-import { afterRun, hasRetries, withFirst, withRetry } from "../schedules/schedule-table.ts";
+import {
+  afterRun,
+  hasRetries,
+  isFrequent,
+  isPeriodic,
+  withFirst,
+  withRetry,
+} from "../schedules/schedule-table.ts";
 import { deadLetterCall, fitsDeadLetter } from "../schedules/scheduled-letters.ts";
 import { fromStore, waitsOutOutages } from "../stores/store-outages.ts";
 import type { NamedThread } from "../thread.ts";
@@ -302,9 +310,10 @@ export class ActionOutcomes {
   }
 
   /** Rolls back, and gives the error to the caller, the dead letters or the schedule. */
-  fail(transaction: Transaction, message: Call, error: unknown): TurnResult {
+  fail(transaction: Transaction, message: Call, thrown: unknown): TurnResult {
     const { activation, cell, hasState, fallback, kind } = transaction;
     const run = transaction.run as Run | undefined;
+    const error = run === undefined ? thrown : run.errorFor(thrown);
     run?.close(true);
     transaction.close();
     transaction.progress?.end(transaction);
@@ -351,12 +360,16 @@ export class ActionOutcomes {
   #failRun(run: Run, message: Call, error: unknown): TurnResult {
     const { activation, kind, cell } = run.transaction;
     const isOneWay = this.frameKind(cell) === FrameKind.TELL;
-    const fate = fateOf(run, error, !isOneWay && cell.isAwaited);
+    const fate = run.isRun ? fateOf(run, error, !isOneWay && cell.isAwaited) : "none";
     if (fate === "dead letter")
       this.log(activation, message, error, "a run failed, and is a dead letter");
     const next = new Transaction(activation, kind, cell);
     next.answer = isOneWay ? undefined : this.errorOutcome(cell, error);
-    return this.#commitRun(next, message, () => failRun(this.#parts, next, run, error, fate));
+    return this.#commitRun(next, message, () =>
+      run.isRun
+        ? failRun(this.#parts, next, run, error, fate)
+        : failOrdinary(this.#parts, next, run),
+    );
   }
 
   /** Commits what becomes of a scheduled call that has failed: its next period, a retry, or a dead letter. */
@@ -374,9 +387,9 @@ export class ActionOutcomes {
     let fate: Fate = "dead letter";
     if (run === undefined || !needsOperator(run, error)) {
       const canBeLetter = (): boolean => isStored || fitsDeadLetter(this.#thread, letter);
-      if (call.everyMs > 0 || isCancellation(run, error)) fate = "none";
-      // A retry of a cron call could run into its next time.
-      else if (call.cron !== undefined) fate = canBeLetter() ? "dead letter" : "none";
+      if (isFrequent(call) || isCancellation(run, error)) fate = "none";
+      // A retry of a periodic call could run into its next time.
+      else if (isPeriodic(call)) fate = canBeLetter() ? "dead letter" : "none";
       else if (hasRetries(call) || !canBeLetter()) fate = "retry";
     }
     const text = fate === "dead letter" ? "is a dead letter" : "will run again";

@@ -343,6 +343,8 @@ export class ActionRunner implements TurnSteps {
         cell,
         refuse(DESTROYED, `${activation.name} does not exist`),
       );
+    const earlier = this.#parts.custodyLogs.earlier(cell);
+    if (earlier !== undefined) return this.#runs.rerun(transaction, call, earlier);
     const onDisk = this.#waitForOrigin(transaction, actionOf(call) as string);
     return onDisk === undefined
       ? this.runAction(transaction, call)

@@ -1,5 +1,5 @@
 /**
- * `ctx.all` on named agents. In a run, the call takes effect once at each agent, and a cancelled run waits for all
+ * `ctx.all` on named agents. If the history is kept, the call takes effect once at each agent, and a cancelled run waits for all
  * those calls to end before it continues.
  */
 import { MeshStoppedError } from "../../api/actor/errors.ts";
@@ -41,7 +41,9 @@ export function allRequest(parts: Parts, run: Run, call: GroupCall, name: string
   let nodeRepeats = run.hasNodes && (options.at ?? "now") === "now" ? NODE_REPEATS : 0;
 
   function send(changes: Changes, own: AllOptions): Promise<unknown> {
-    return callMain(parts.callMain, parts.newId(), { ...call, ...changes, options: own });
+    const isOrdinaryCall = changes.key !== undefined && !run.isRun;
+    const request = { ...call, ...changes, isOrdinaryCall, options: own };
+    return callMain(parts.callMain, parts.newId(), request);
   }
 
   async function request(

@@ -1,4 +1,4 @@
-/** `ctx.all` and `ctx.delegate`, which main carries out. In a run they take effect once at each agent. */
+/** `ctx.all` and `ctx.delegate`, which main carries out. If the history is kept, they take effect once at each agent. */
 import { MeshStoppedError } from "../../api/actor/errors.ts";
 import type { AllOptions, AllResult, KindDelegateOptions } from "../../api/named/all.ts";
 import { defined } from "../../coordination/primitives/values.ts";
@@ -8,7 +8,7 @@ import { requesting } from "../runs/calls/calls.ts";
 import { isServiceKind, RequestKeys } from "../runs/calls/service-requests.ts";
 import type { Operation, Wait } from "../runs/operation.ts";
 import type { Run, RunParts } from "../runs/run.ts";
-import type { Entry } from "../runs/stored/records.ts";
+import { digestOf, type Entry } from "../runs/stored/records.ts";
 import { allRequest, optionsOfRepeat } from "./all-request.ts";
 import { childTask, plainTask } from "./task-requests.ts";
 
@@ -28,7 +28,13 @@ export function groupRequest(
   const { forecast, idempotent } = Object(call.options);
   const isRead = call.verb !== "task" && kind?.reads?.has(call.action);
   const changesAgents = !(isRead || kind?.remote || forecast || idempotent);
-  return { ...requestFor(parts, run, call, name), changesAgents };
+  const asked = call.verb === "task" ? call.task : call.args;
+  let digest: string | undefined;
+  const request = (): string =>
+    (digest ??= digestOf(parts.codec.copyOf([name, asked], "arguments")));
+  // A run of format 2 or less has begun without comparing these arguments.
+  const compared = run.format >= 3 && { request };
+  return { ...requestFor(parts, run, call, name), changesAgents, ...compared };
 }
 
 function requestFor(parts: Parts, run: Run, call: GroupCall | TaskCall, name: string): Operation {
@@ -69,7 +75,7 @@ function allServices(parts: Parts, run: Run, call: GroupCall, plain: Operation):
   }
 
   const keyed = requesting(run, plain.name, given, send);
-  const start = (wait: Wait): unknown => (run.isRun ? keyed : plain).start(wait);
+  const start = (wait: Wait): unknown => (run.isKept ? keyed : plain).start(wait);
   return { ...plain, prepare: (entry) => requestKeys.prepare(entry), start };
 }
 

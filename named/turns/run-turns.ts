@@ -18,10 +18,19 @@ import {
 import { type ChildRequest, requestOf } from "../runs/child-protocol.ts";
 import { updateRuns } from "../runs/endings/run-ending.ts";
 import { deadLetterSignals } from "../runs/endings/signal-ending.ts";
+import type { CustodyLog } from "../runs/ordinary/custody-log.ts";
+import { lostHistoryError } from "../runs/ordinary/rerun-errors.ts";
 import { Run, type RunParts } from "../runs/run.ts";
 import { unreceivedIn } from "../runs/signals.ts";
 import { KeptRuns, keyOf, originOf, originOfCall } from "../runs/stored/kept-runs.ts";
-import { CANCEL, RESUME, type RunRecord, type StoredRun } from "../runs/stored/records.ts";
+import {
+  CANCEL,
+  isOfRun,
+  RESUME,
+  RUN_FORMAT,
+  type RunRecord,
+  type StoredRun,
+} from "../runs/stored/records.ts";
 import { RunRows } from "../runs/stored/run-rows.ts";
 import { afterRun, dueOf, originIdOf, withFirst } from "../schedules/schedule-table.ts";
 import { fromStore } from "../stores/store-outages.ts";
@@ -103,10 +112,27 @@ export class RunTurns {
         if (own.status === "finished") return this.#answerFinished(transaction, call, stored);
         const error = header.isJoin && own.status !== "open" && storedErrorOf(stored.call);
         if (error) return this.#outcomes.read(activation, cell, ready(error));
-        return this.#resume(transaction, stored, action === CANCEL, isMessage);
+        return this.#resume(transaction, call, stored, isMessage);
       },
       (error) => this.#outcomes.errorOutcome(cell, error),
     );
+  }
+
+  /** Runs an ordinary action again, whose earlier attempt has kept its history in custody. */
+  rerun(transaction: Transaction, call: Call, log: CustodyLog): TurnResult {
+    const { activation, originId } = transaction;
+    const action = actionOf(call) as string;
+    if (log.isIncomplete)
+      return this.#steps.reject(transaction, call, lostHistoryError(action, activation.name));
+    const { first, entries } = log.read();
+    // Custody has only these fields of a record.
+    const record = { ...first, format: RUN_FORMAT, status: "ordinary" } as RunRecord;
+    const stored = { record, call: { args: [], header: undefined, originId }, entries };
+    transaction.action = action;
+    const run = new Run(this.#parts, transaction, stored);
+    transaction.run = run;
+    run.rerun(log, stored);
+    return this.#steps.runAction(transaction, call);
   }
 
   /** Answers a repeat of a run's call, if the repeat must not start another attempt. Otherwise returns `NO_RUN`. */
@@ -117,6 +143,8 @@ export class RunTurns {
     const frameKind = this.#outcomes.frameKind(cell);
     if (own.request !== undefined && own.request !== argumentsDigest(codec, argumentsOf(call)))
       return this.#steps.reject(transaction, call, keyReused(own.action, activation.name));
+    if (own.isIncomplete)
+      return this.#steps.reject(transaction, call, lostHistoryError(own.action, activation.name));
     // Drop a one-way delivery if the run has failed since it was sent, because the run already has a dead letter.
     const isDead = own.status === "failed" && (!idempotencyKey || own.isCompensationCut);
     if (frameKind === FrameKind.TELL && isDead) return undefined;
@@ -257,8 +285,8 @@ export class RunTurns {
 
   #resume(
     transaction: Transaction,
+    message: Call,
     stored: StoredRun,
-    cancels: boolean,
     isMessage: boolean,
   ): TurnResult {
     const { activation, cell } = transaction;
@@ -286,9 +314,12 @@ export class RunTurns {
       record.failures === 0 &&
       record.scheduleId === undefined &&
       keyOf(call.header) === undefined;
-    run.resume(stored);
-    if (cancels) run.cancellation.cancelByCommand(cancelNumber);
-    const again = callOf(name, undefined, record.action, call.args);
+    // Only the command accepts a change. Dead letters are also replayed in bulk, by an operator who has not read them.
+    const isCommand = actionOf(message) === RESUME && !isMessage;
+    run.resume(stored, isCommand && record.errorCode === "MESH_REPLAY_DIFFERS");
+    if (actionOf(message) === CANCEL) run.cancellation.cancelByCommand(cancelNumber);
+    const args = record.status === "ordinary" ? argumentsOf(message) : call.args;
+    const again = callOf(name, undefined, record.action, args);
     return this.#steps.runAgain(transaction, again, scheduled === undefined ? again : [name]);
   }
 }
@@ -302,7 +333,7 @@ function isMeant(
   { failures, isChildNotice }: HeaderFields,
 ): boolean {
   if (isChildNotice) return record?.status === "open";
-  return record !== undefined && record.status !== "finished" && record.failures === failures;
+  return record !== undefined && isOfRun(record) && record.failures === failures;
 }
 
 /**

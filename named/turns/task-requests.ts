@@ -1,6 +1,6 @@
 /**
- * A run's `ctx.delegate`. Main's queue assigns an agent, and the run stores that assignment before the task is sent. So
- * no other agent gets the task after a crash.
+ * `ctx.delegate` in an action whose history is kept. Main's queue assigns an agent, and the history has that assignment
+ * before the task is sent. So no other agent gets the task after a crash.
  */
 
 import { coordinatorOfName, isName } from "../../actors/thread/addresses.ts";
@@ -17,6 +17,7 @@ import {
   type ReservationEnd,
 } from "../../operations/tasks/delegations.ts";
 import { outcomeOfAnswer, outcomeOfError } from "../../operations/tasks/task-outcomes.ts";
+import { callOf } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import { Verb } from "../calls/protocol.ts";
 import { askService, errorOfAnswer, isNodeLoss } from "../calls/request-keys.ts";
@@ -25,6 +26,7 @@ import type { GroupCall, TaskCall } from "../groups/group-calls.ts";
 import { callMain } from "../groups/group-rpc.ts";
 import { requesting, setTimeoutIn } from "../runs/calls/calls.ts";
 import { ChildCall, type ChildOptions } from "../runs/calls/child-call.ts";
+import { ordinaryCall } from "../runs/calls/ordinary-call.ts";
 import { isServiceKind, RequestKeys } from "../runs/calls/service-requests.ts";
 import type { Operation, Wait } from "../runs/operation.ts";
 import type { Run, RunParts } from "../runs/run.ts";
@@ -52,7 +54,7 @@ function release(parts: Parts, call: GroupCall, id: number, end: ReservationEnd)
   callMain(parts.callMain, parts.newId(), request).catch(() => {});
 }
 
-/** The task of `ctx.delegate(kind)`, which the run itself calls as a child. `plain` is the operation outside a run. */
+/** The task of `ctx.delegate(kind)`, which the action itself calls. `plain` is the operation without a kept history. */
 export function childTask(parts: Parts, run: Run, call: GroupCall, plain: Operation): Operation {
   const { action, args, caller } = call;
   const { signal: given, ...settings } = call.options as KindDelegateOptions;
@@ -69,21 +71,34 @@ export function childTask(parts: Parts, run: Run, call: GroupCall, plain: Operat
     reserve(parts, run, call, { ...settings, ...defined({ signal }) });
   const reserving = requesting(run, plain.name, given, send, true);
 
+  /** The call of an ordinary action, which has no children. */
+  async function callAssigned(wait: Wait, agent: string): Promise<unknown> {
+    const target = coordinatorOfName(parts.thread.view.topology, agent);
+    const message = callOf(agent, caller, action, args);
+    const { signal, priority, beginMs } = options;
+    const own = { ...defined({ signal, priority }), timeoutMs: timeoutMs ?? beginMs };
+    return wait.outcomeFor(await ordinaryCall(parts, run, wait, target, message, own));
+  }
+
   async function start(wait: Wait): Promise<unknown> {
-    if (!run.isRun) return plain.start(wait);
+    if (!run.isKept) return plain.start(wait);
     const entry = wait.entry as Entry;
     if (entry.child !== undefined) return new ChildCall(run, wait, options).reply();
+    if (entry.assignedTo !== undefined) return callAssigned(wait, entry.assignedTo);
     const { id, agent } = (await reserving.start(wait)) as Reservation;
     let end = ABANDONED;
     try {
       if (wait.deliver !== undefined) return undefined;
-      entry.child = { agent, action };
+      if (run.isRun) entry.child = { agent, action };
+      else entry.assignedTo = agent;
       run.children.add(wait);
       run.touch(entry);
       await run.flushSoon();
       if (wait.deliver !== undefined || run.children.isStopping(entry))
         return new Promise(() => {});
-      const reply = await new ChildCall(run, wait, options, false).reply();
+      const reply = await (entry.child === undefined
+        ? callAssigned(wait, agent)
+        : new ChildCall(run, wait, options, false).reply());
       end = { kind: "finished" };
       return reply;
     } catch (error) {
@@ -105,7 +120,7 @@ export function childTask(parts: Parts, run: Run, call: GroupCall, plain: Operat
   };
 }
 
-/** Any other task, which main sends. `plain` is the operation outside a run. */
+/** Any other task, which main sends. `plain` is the operation without a kept history. */
 export function plainTask(parts: Parts, run: Run, call: TaskCall, plain: Operation): Operation {
   const { task } = call;
   const { signal: given, ...settings } = call.options as DelegateOptions;
@@ -211,5 +226,5 @@ export function plainTask(parts: Parts, run: Run, call: TaskCall, plain: Operati
   }
 
   const assigned = requesting(run, plain.name, given, send);
-  return { ...plain, start: (wait) => (run.isRun ? assigned : plain).start(wait) };
+  return { ...plain, start: (wait) => (run.isKept ? assigned : plain).start(wait) };
 }

@@ -1,13 +1,11 @@
 /** An action's awaited calls of other agents. */
 
 import type { AskOptions } from "../../../api/actor/context.ts";
-import { MeshError } from "../../../api/actor/errors.ts";
 import type { Answer } from "../../../api/actor/result.ts";
-import { argumentsOf, type Call, resultOf } from "../../../api/named/call.ts";
+import { argumentsOf, type Call } from "../../../api/named/call.ts";
 import { kindOfName } from "../../../api/named/name.ts";
-import { callOf, fieldsOf, headerOf, withoutHeader } from "../../calls/call-header.ts";
+import { fieldsOf, headerOf, withoutHeader } from "../../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../../calls/calls.ts";
-import { fetchedAnswer, largeReplyOf } from "../../calls/large-results.ts";
 import { askService } from "../../calls/request-keys.ts";
 import { linked } from "../../linked-signal.ts";
 import { downServiceTimeout } from "../../service-timeouts.ts";
@@ -15,6 +13,7 @@ import type { Operation, Wait } from "../operation.ts";
 import type { Run, RunParts } from "../run.ts";
 import { digestOf, type Entry } from "../stored/records.ts";
 import { ChildCall, type ChildOptions } from "./child-call.ts";
+import { ordinaryCall, replyIn } from "./ordinary-call.ts";
 import { isServiceKind, RequestKeys } from "./service-requests.ts";
 import { outlastTrouble } from "./trouble-retries.ts";
 
@@ -22,8 +21,8 @@ import { outlastTrouble } from "./trouble-retries.ts";
 const UNCERTAIN_RETRIES = 3;
 
 /**
- * Sends a request. `key` is its idempotency key, which is the same in every attempt of a run, and undefined outside a
- * run.
+ * Sends a request. `key` is its idempotency key, which is the same in every attempt, and undefined unless the history
+ * is kept.
  */
 type Send<T> = (signal: AbortSignal | undefined, key: string | undefined, wait: Wait) => Promise<T>;
 
@@ -41,8 +40,8 @@ async function send<T>(
   how: Send<T>,
 ): Promise<T> {
   const { transaction } = run;
-  const own = run.isRun ? linked([given]) : undefined;
-  const key = run.isRun && wait.entry !== undefined ? run.children.keyOf(wait.entry) : undefined;
+  const own = run.isKept ? linked([given]) : undefined;
+  const key = run.isKept && wait.entry !== undefined ? run.children.keyOf(wait.entry) : undefined;
   // A step's timeout does not abort the request, because the step's next attempt waits for the same request.
   wait.onAbort((error) => Object(error).code !== "MESH_STEP_TIMEOUT" && own?.cancel(error));
   transaction.waits.open++;
@@ -80,8 +79,8 @@ export function setTimeoutIn(run: Run, entry: Entry, timeoutMs: number | undefin
 
 /**
  * The operation for a call through an agent's handle. It resolves with the called agent's reply. In a run the call is a
- * child: it has an idempotency key, so the called agent stores the result in the same commit as the effect. The caller
- * must not change `call` afterwards.
+ * child: it has an idempotency key, so the called agent stores the result in the same commit as the effect. For an
+ * ordinary action, see `ordinary-call.ts`. The caller must not change `call` afterwards.
  */
 export function calling(
   parts: RunParts,
@@ -115,9 +114,9 @@ export function calling(
     { entry }: Wait,
     keys: RequestKeys,
   ): Promise<Answer> => {
-    // Only a run, or the loss of a node, repeats a request.
+    // Only a kept history, or the loss of a node, repeats a request.
     const requestKey =
-      run.isRun || run.hasNodes ? keys.next(entry as Entry, agent, action) : undefined;
+      run.isKept || run.hasNodes ? keys.next(entry as Entry, agent, action) : undefined;
     const answer = await (requestKey ? askService(askAgent, call, requestKey) : askAgent(call));
     if (answer.state !== 0) return answer;
     const timeout = downServiceTimeout(parts.thread, call, answer, requestKey?.isRepeat);
@@ -125,43 +124,28 @@ export function calling(
     return answer;
   };
 
-  const ask = async (wait: Wait, message: Call, retries: number): Promise<unknown> => {
-    let answer: Answer;
+  const ask = async (wait: Wait, retries: number): Promise<unknown> => {
     try {
-      answer = await sendCall(wait, message);
-      const large = largeReplyOf(answer);
-      if (large !== undefined) answer = await fetchedAnswer(parts, target, large);
+      return await replyIn(parts, wait, target, call, await sendCall(wait, call));
     } catch (error) {
       if (retries === 0 || Object(error).code !== "MESH_CALL_UNCERTAIN") throw error;
-      return ask(wait, message, retries - 1);
+      return ask(wait, retries - 1);
     }
-    const reply = answer.state === 1 ? answer.value : null;
-    if (typeof reply !== "object") return reply;
-    const { error, isUnchanged } = Object(reply);
-    if (wait.entry !== undefined) wait.entry.isUnchanged = error !== undefined || isUnchanged;
-    resultOf(answer, plain);
-    return reply;
   };
 
   const prepare = (entry: Entry): void => {
     requestKeys?.prepare(entry);
-    // Only a call with an idempotency key can be a child. A call sent before its action became a run has no id to
-    // derive a key from.
+    // Only a call with an idempotency key can be a child. A call that was kept in custody has no id to derive a key from.
     const isKeyed = key !== undefined || (header !== undefined && entry.id !== undefined);
-    if (type !== "call" || !isKeyed) return;
+    if (type !== "call" || !isKeyed || !run.isRun) return;
     entry.child ??= { agent, action, key };
     setTimeoutIn(run, entry, timeoutMs);
   };
 
   const startPlain = (wait: Wait): unknown => {
+    if (type === "call" && run.isKept) return ordinaryCall(parts, run, wait, target, call, options);
     const retries = type === "read" ? UNCERTAIN_RETRIES : 0;
-    if (!run.isRun) return ask(wait, call, retries);
-    if (type !== "call")
-      return outlastTrouble(run, wait, () => ask(wait, call, retries), type === "read");
-    const { attempts, isUnchanged } = wait.entry as Entry;
-    if (attempts === 0 || isUnchanged) return ask(wait, call, retries);
-    const text = `${agent} may have run ${action} for an earlier attempt of this run, but has no record of that call; check the state of ${agent} before you repeat the call`;
-    throw new MeshError("MESH_CALL_UNCERTAIN", text);
+    return outlastTrouble(run, wait, () => ask(wait, retries), type === "read");
   };
 
   const childOptions = (): ChildOptions => ({
@@ -183,14 +167,6 @@ export function calling(
     },
     start: (wait) =>
       wait.entry?.child ? new ChildCall(run, wait, childOptions()).reply() : startPlain(wait),
-    startLate(wait) {
-      if (!wait.entry?.child || key !== undefined) return startPlain(wait);
-      const keyed = {
-        ...fieldsOf(header),
-        idempotencyKey: run.children.keyOf(wait.entry),
-        isRunCall: true,
-      };
-      return ask(wait, callOf(agent, keyed, action, argumentsOf(plain)), 0);
-    },
+    startLate: startPlain,
   };
 }

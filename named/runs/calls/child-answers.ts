@@ -4,7 +4,7 @@ import { storedResultOf } from "../../idempotency/keyed-calls.ts";
 import type { WorkerParts } from "../../worker-parts.ts";
 import { type ChildRequest, type ChildStatus, NO_CHILD } from "../child-protocol.ts";
 import { originOf } from "../stored/kept-runs.ts";
-import type { RunCall, RunRecord } from "../stored/records.ts";
+import { isOfRun, type RunCall, type RunRecord } from "../stored/records.ts";
 import { RunRows } from "../stored/run-rows.ts";
 
 /** The origin (see `originOf`) of the child call that a request is about. */
@@ -17,7 +17,7 @@ export function childOriginOf({ action, key }: ChildRequest): string {
  * steps.
  */
 export function needsAttempt({ cancels }: ChildRequest, child: RunRecord | undefined): boolean {
-  if (!cancels || child === undefined || child.status === "finished") return false;
+  if (!cancels || child === undefined || !isOfRun(child)) return false;
   return child.status === "open" || !child.isCancelled;
 }
 

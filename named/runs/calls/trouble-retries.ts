@@ -19,8 +19,8 @@ export function backOff(run: Run, wait: Wait, failures: number): Promise<void> {
 }
 
 /**
- * Retries `request` for as long as it fails with a temporary runtime error, if the action is a run. If `isRepeatable`,
- * it also retries when the request may already have arrived.
+ * Retries `request` for as long as it fails with a temporary runtime error, if the history is kept in rows. If
+ * `isRepeatable`, it also retries when the request may already have arrived.
  */
 export async function outlastTrouble<T>(
   run: Run,
@@ -32,7 +32,9 @@ export async function outlastTrouble<T>(
     try {
       return await request();
     } catch (error) {
-      const isWanted = run.isRun && !run.transaction.isOver && wait.deliver === undefined;
+      // Only a run continues after a stop.
+      const mayRetry = run.isRun || (run.writesRows && !run.isMeshStopping);
+      const isWanted = mayRetry && !run.transaction.isOver && wait.deliver === undefined;
       if (!isWanted || !(isRepeatable ? isChildTrouble : isTrouble)(run, error)) throw error;
     }
     await backOff(run, wait, failures);

@@ -12,6 +12,7 @@ import { afterMicrotasks } from "../../../platform/scheduler.ts";
 import { StateOutline } from "../../state/state-outline.ts";
 import type { ByteString } from "../../stores/ordered-keys.ts";
 import type { Change } from "../../transaction.ts";
+import { fieldsIn, WHOLE_STATE, watchFields } from "./field-reads.ts";
 import { stateChangeOf } from "./state-changes.ts";
 import type { StepObserver, StepTracer } from "./step-tracer.ts";
 import {
@@ -70,6 +71,15 @@ export interface WatchedStep extends StepToWatch {
   readonly observer: ChangeWatch;
   isOver: boolean;
   comparedBytes: number;
+  /** The fields of the state that its code has read, and that of the steps inside it. */
+  reads: Set<string> | undefined;
+}
+
+/** The fields of the state on which the outcome of a step may depend, because it or a step around it has read them. */
+export function fieldsReadBy(step: WatchedStep | undefined): string[] {
+  return step === undefined
+    ? []
+    : [...new Set([...(step.reads ?? []), ...fieldsReadBy(step.outer)])];
 }
 
 /** Follows the steps and tools of one attempt of a run. */
@@ -85,6 +95,8 @@ export class ChangeWatch implements StepObserver<WatchedStep> {
   #before: Uint8Array | null | undefined;
   /** Its objects at that time, if the owner's changes are stored. */
   #outline: StateOutline | undefined;
+  /** Ends the watch of the fields that the owner reads. */
+  #unwatchFields: (() => void) | undefined;
   /** Whether {@link within} has set the owner. */
   #isPinned = false;
   /** Whether the microtasks in progress may include code that the tracer does not announce. */
@@ -111,6 +123,7 @@ export class ChangeWatch implements StepObserver<WatchedStep> {
       observer: this,
       isOver: false,
       comparedBytes: 0,
+      reads: undefined,
     };
   }
 
@@ -250,6 +263,7 @@ export class ChangeWatch implements StepObserver<WatchedStep> {
 
   #unwatch(): void {
     this.#tracer.stop(this);
+    this.#unwatchFields?.();
     this.#readRows.clear();
     this.#before = undefined;
     this.#outline = undefined;
@@ -259,6 +273,7 @@ export class ChangeWatch implements StepObserver<WatchedStep> {
   #switchTo(given: WatchedStep | undefined): void {
     const step = this.#openFrom(given);
     if (step === this.#owner) return;
+    this.#unwatchFields?.();
     this.#owner?.view?.hide();
     this.#compare();
     this.#beginPeriod(step);
@@ -270,6 +285,8 @@ export class ChangeWatch implements StepObserver<WatchedStep> {
     this.#owner = step;
     this.#outline = isStored ? new StateOutline(codec, transaction.activation.state) : undefined;
     step?.view?.show();
+    const mayRead = step !== undefined && this.#before !== undefined && this.#isLive;
+    this.#unwatchFields = mayRead ? noteReads(step, transaction.activation.state) : undefined;
   }
 
   /** Gives any change of the state since the last comparison to the period's owner. */
@@ -315,6 +332,19 @@ export class ChangeWatch implements StepObserver<WatchedStep> {
     for (let step: WatchedStep | undefined = innermost; step; step = this.#openFrom(step.outer))
       step.changes?.push({ after: step.history.delivered, sequence, change });
   }
+}
+
+/** Notes the fields that are read as those of `step`, until the returned function is called. */
+function noteReads(step: WatchedStep, state: unknown): (() => void) | undefined {
+  const note = (field: string): void => {
+    for (let each: WatchedStep | undefined = step; each; each = each.outer) {
+      each.reads ??= new Set();
+      each.reads.add(field);
+    }
+  };
+  const unread = fieldsIn(state)?.filter((field) => !step.reads?.has(field));
+  if (unread === undefined) return void note(WHOLE_STATE);
+  return watchFields(state as object, unread, (field, use) => use === "read" && note(field));
 }
 
 function hasLongPeriod({ comparedBytes }: WatchedStep): boolean {

@@ -24,7 +24,7 @@ import type { Run } from "../run.ts";
 import { originOfCall } from "../stored/kept-runs.ts";
 import { CANCEL } from "../stored/records.ts";
 import { type BlockedCalls, whyBlocked } from "./blocked-calls.ts";
-import { type Interrupts, isInterruptible, openRunOf } from "./interrupts.ts";
+import { type Interrupts, isInterruptible, openRunOf, runIn } from "./interrupts.ts";
 import type { SignalDelivery } from "./signal-delivery.ts";
 import { RunSuspension } from "./suspensions.ts";
 import {
@@ -104,9 +104,9 @@ export class EarlyCalls {
     void due.then(() => this.#retry(activation));
   }
 
-  /** Called when an action has become a run. */
-  onRun({ transaction }: Run): void {
-    this.#parts.interrupts.watchSchedule(transaction);
+  /** Called when an action can be cancelled (`isNew`), and when it has become a run. */
+  onRun({ transaction }: Run, isNew: boolean): void {
+    if (isNew) this.#parts.interrupts.watchSchedule(transaction);
     this.onAwait(transaction);
   }
 
@@ -122,7 +122,7 @@ export class EarlyCalls {
       return;
     }
     const run = isInterruptible(during) ? (during.run as Run | undefined) : undefined;
-    const paused = run?.isRun ? run.history.pause() : undefined;
+    const paused = run?.isKept ? run.history.pause() : undefined;
     void this.#scan(activation, mailbox).then(() => {
       if (!during.isOver) this.#actOn(during, mailbox);
       else this.#retry(activation);
@@ -133,8 +133,8 @@ export class EarlyCalls {
 
   /** Delivers the signals in the mailbox, if the action of `during` is a run. One delivery runs at a time, to keep their order. */
   #offerSignals(during: Transaction, mailbox: Mailbox): void {
-    if (during.signal !== undefined || !isInterruptible(during)) return;
-    const run = during.run as Run;
+    const run = runIn(during);
+    if (run === undefined) return;
     mailbox.needsDelivery = mailbox.delivery !== undefined;
     mailbox.delivery ??= this.#deliverSignals(run, mailbox).then(() => {
       mailbox.delivery = undefined;
@@ -291,7 +291,7 @@ export class EarlyCalls {
       return true;
     }
     if (actionOf(withoutHeader(message)) === RESET) {
-      if (!isStream) await giveUpTurn(during.run as Run);
+      if (runIn(during) !== undefined) await giveUpTurn(during.run as Run);
       return false;
     }
     const { run: id, isChildNotice, cancelNumber } = fieldsOf(headerOf(message));
@@ -372,7 +372,7 @@ export class EarlyCalls {
 function cancelChild(during: Transaction): void {
   const { cell, action, activation } = during;
   const run = during.run as Run | undefined;
-  if (run?.isRun) run.cancellation.cancel();
+  if (run?.isKept) run.cancellation.cancel();
   else if (!cell.signal.aborted) {
     const text = `${action} of ${activation.name} was cancelled`;
     cell.more.controller?.abort(new MeshError("MESH_CANCELLED", text));

@@ -68,19 +68,24 @@ export interface InterruptParts
 }
 
 /**
- * Whether an interrupting call can cancel the transaction's action, which is true for a run and for a step of a stream.
+ * Whether an interrupting call can cancel the transaction's action, which is true if its history is kept, and for a step
+ * of a stream.
  */
 export function isInterruptible(transaction: Transaction): boolean {
   const { isOver, cell, signal, isCleaningUp, run } = transaction;
   if (isOver || !cell.alive) return false;
-  return signal === undefined ? (run as Run | undefined)?.isRun === true : !isCleaningUp;
+  return signal === undefined ? (run as Run | undefined)?.isKept === true : !isCleaningUp;
+}
+
+/** The transaction's run; undefined if its action has ended or is no run. */
+export function runIn(transaction: Transaction | undefined): Run | undefined {
+  const run = transaction?.run as Run | undefined;
+  return run?.isRun && isInterruptible(run.transaction) ? run : undefined;
 }
 
 /** The run that has an agent's turn; undefined if there is none, or it is suspended. */
 export function openRunOf({ awaiting }: Activation): Run | undefined {
-  const during = awaiting as Transaction | undefined;
-  const isRun = during !== undefined && during.signal === undefined && isInterruptible(during);
-  return isRun ? (during.run as Run) : undefined;
+  return runIn(awaiting as Transaction | undefined);
 }
 
 /** Judges interrupting calls by `allow` and `input`, and cancels what they hit. */

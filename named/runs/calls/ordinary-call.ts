@@ -1,0 +1,82 @@
+/** A call of a named agent's action that is no child: its caller was an ordinary action, or has not awaited it. */
+import type { KeptAskOptions } from "../../../actors/messaging/ask-sender.ts";
+import type { AskOptions } from "../../../api/actor/context.ts";
+import { MeshError } from "../../../api/actor/errors.ts";
+import type { Answer } from "../../../api/actor/result.ts";
+import { actionOf, agentOf, argumentsOf, type Call, resultOf } from "../../../api/named/call.ts";
+import { callOf, fieldsOf, headerOf, withoutHeader } from "../../calls/call-header.ts";
+import { fetchedAnswer, largeReplyOf } from "../../calls/large-results.ts";
+import type { Wait } from "../operation.ts";
+import type { Run, RunParts } from "../run.ts";
+import type { Entry } from "../stored/records.ts";
+import { outlastTrouble } from "./trouble-retries.ts";
+
+/**
+ * Sends the call so that it takes effect once, also if its action runs again. Resolves with the agent's reply. Rejects
+ * with the agent's error, as `ctx.ask` does, or with MESH_CALL_UNCERTAIN.
+ */
+export async function ordinaryCall(
+  parts: RunParts,
+  run: Run,
+  wait: Wait,
+  target: number,
+  call: Call,
+  options: AskOptions,
+): Promise<unknown> {
+  const { transaction, custodyLog } = run;
+  const { cell } = transaction;
+  const entry = wait.entry as Entry;
+  const ask = async (message: Call, own: KeptAskOptions): Promise<unknown> => {
+    const answer = await parts.largeArguments.ask(cell, target, message, own);
+    return replyIn(parts, wait, target, call, answer);
+  };
+  transaction.waits.open++;
+  run.ordinaryCalls++;
+  try {
+    if (custodyLog?.hasSent(entry)) {
+      const answer = await custodyLog.answerTo(entry, cell, options);
+      return await replyIn(parts, wait, target, call, answer);
+    }
+    if (!run.writesRows)
+      return await ask(call, { ...options, onOpen: (id) => custodyLog?.noteAsk(entry, id) });
+    const keyed = withKey(run, entry, call);
+    return await outlastTrouble(run, wait, () => ask(keyed, options), true);
+  } finally {
+    run.ordinaryCalls--;
+    transaction.endWait();
+  }
+}
+
+/** The call with the key that each attempt gives it. Throws MESH_CALL_UNCERTAIN if an earlier copy had none. */
+function withKey(run: Run, entry: Entry, call: Call): Call {
+  const header = fieldsOf(headerOf(call));
+  const plain = withoutHeader(call);
+  const [agent, action] = [agentOf(plain), actionOf(plain) as string];
+  if (header.idempotencyKey !== undefined) return call;
+  if (entry.id === undefined) {
+    const text = `${agent} may have run ${action} for an earlier attempt of this run, but has no record of that call; check the state of ${agent} before you repeat the call`;
+    throw new MeshError("MESH_CALL_UNCERTAIN", text);
+  }
+  const idempotencyKey = run.children.keyOf(entry);
+  const keyed = { ...header, idempotencyKey, isRunCall: true, isOrdinaryCall: !run.isRun };
+  return callOf(agent, keyed, action, argumentsOf(plain));
+}
+
+/** The reply in the answer to `call`, of which the wait's entry notes whether it has changed nothing. Throws its error. */
+export function replyIn(
+  parts: RunParts,
+  wait: Wait,
+  target: number,
+  call: Call,
+  answer: Answer,
+): unknown {
+  const large = largeReplyOf(answer);
+  if (large !== undefined)
+    return fetchedAnswer(parts, target, large).then((it) => replyIn(parts, wait, target, call, it));
+  const reply = answer.state === 1 ? answer.value : null;
+  if (typeof reply !== "object") return reply;
+  const { error, isUnchanged } = Object(reply);
+  if (wait.entry !== undefined) wait.entry.isUnchanged = error !== undefined || isUnchanged;
+  resultOf(answer, withoutHeader(call));
+  return reply;
+}
