@@ -123,7 +123,15 @@ test.each([false, true])(
 );
 
 test.each([
-  ["a short wait", (ctx) => ctx.receive("go", { timeoutMs: 59_000 })],
+  ["a short sleep", (ctx) => ctx.sleep(59_000)],
+  ["a look for a signal", (ctx) => ctx.receive("go", { timeoutMs: 0 })],
+  [
+    "a receive that has lost a race before it expires",
+    async (ctx) => {
+      await Promise.race([ctx.receive("go", { timeoutMs: 2000 }), ctx.sleep(1000)]);
+      await ctx.sleep(5000);
+    },
+  ],
   [
     "a long timeout",
     (ctx) => Promise.race([ctx.step("pay", () => ctx.sleep(10)), ctx.sleep(DAY_MS)]),
@@ -141,6 +149,48 @@ test.each([
   await mesh.get("job", "a", { oneWay: true }).work();
   await mesh.advance(DAY_MS);
   expect(await mesh.get("account", "b").balance()).toBe(99);
+});
+
+describe.each([
+  ["call of account:b", send],
+  ["the event said", async (ctx) => ctx.emit("said")],
+])("a run that holds back %s", (subject, ask) => {
+  const REACTIONS = {
+    "changes its state": (ctx) => (ctx.state.note = "expired"),
+    refuses: () => refuse("EXPIRED"),
+    "calls another agent": (ctx) => ctx.get(account, "b").debit(50),
+  };
+  async function waiting(react) {
+    const work = async (ctx) => {
+      await ask(ctx);
+      if (await ctx.receive("go", { timeoutMs: DAY_MS })) ctx.state.note = "approved";
+      else return react(ctx);
+    };
+    const { mesh } = await logging(kindsOf(work), { log: "silent" });
+    await mesh.get("job", "a", { oneWay: true }).work();
+    await mesh.advance(DAY_MS / 2);
+    return mesh;
+  }
+
+  test.each(Object.keys(REACTIONS))(
+    "fails when its receive expires, before it %s",
+    async (name) => {
+      const mesh = await waiting(REACTIONS[name]);
+      await mesh.advance(DAY_MS);
+      expect(await mesh.named.runs.list()).toMatchObject([
+        { status: "failed", error: expect.stringMatching(`in vain.*${subject}`) },
+      ]);
+      const [note, balance] = [mesh.get("job", "a").note(), mesh.get("account", "b").balance()];
+      expect([await note, await balance]).toEqual(["", 100]);
+    },
+  );
+
+  test("finishes if its signal comes", async () => {
+    const mesh = await waiting(REACTIONS.refuses);
+    await mesh.get("job", "a").go();
+    await mesh.advance(DAY_MS);
+    expect(await mesh.get("job", "a").note()).toBe("approved");
+  });
 });
 
 describe.each(MISTAKES)("%s names %s", (code, subject, work) => {

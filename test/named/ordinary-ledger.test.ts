@@ -1,0 +1,118 @@
+// Random transfers by ordinary actions, with refusals and refunds, while workers or the process crash.
+// `LEDGER_SEEDS=1000 npx vitest run ordinary-ledger` tries more.
+import { expect, test } from "vitest";
+import { defineKind, refuse } from "../../dist/index.js";
+import { testMesh } from "../../dist/testing/index.js";
+import { seededRandom } from "../../platform/clock.ts";
+
+const FIRST_SEED = Number(process.env.SEED ?? 1) * 10_000;
+const SEEDS = Array.from(
+  { length: Number(process.env.LEDGER_SEEDS ?? 4) },
+  (_, i) => FIRST_SEED + i,
+);
+const ACCOUNTS = ["a", "b", "c", "d"];
+const TRANSFERS = 16;
+
+function bank(random) {
+  const account = defineKind({
+    state: () => ({ lines: [] }),
+    actions: {
+      async book(ctx, id, cents, mayRefuse) {
+        if (random() < 0.5) await ctx.sleep(random() * 30);
+        if (mayRefuse && random() < 0.3) return refuse("BUSY");
+        ctx.state.lines.push([id, cents]);
+      },
+      lines: { read: (ctx) => ctx.state.lines },
+    },
+  });
+  const clerk = defineKind({
+    actions: {
+      async move(ctx, id, from, to) {
+        const cents = 1 + Math.floor(ctx.random.next() * 100) + (ctx.now() % 7);
+        await ctx.get(account, from).book(id, -cents, false);
+        try {
+          await ctx.get(account, to).book(id, cents, true);
+          return cents;
+        } catch (error) {
+          if (error.code !== "BUSY") throw error;
+          await ctx.get(account, from).book(id, cents, false);
+          return 0;
+        }
+      },
+    },
+  });
+  const desk = defineKind({
+    state: () => ({ moved: [] }),
+    actions: {
+      async transfer(ctx, id, from, to) {
+        const halves = [`${id} 1`, `${id} 2`].map((half) =>
+          ctx.get(clerk, half).move(half, from, to),
+        );
+        ctx.state.moved.push(...(await Promise.all(halves)));
+        await ctx.sleep(random() * 30);
+        return ctx.state.moved;
+      },
+      moved: { read: (ctx) => ctx.state.moved },
+    },
+  });
+  return { account, clerk, desk };
+}
+
+const CALLERS = {
+  server: { mayCrash: false, call: (mesh, ...args) => mesh.get("desk", args[0]).transfer(...args) },
+  client: {
+    mayCrash: true,
+    call(mesh, ...args) {
+      const ticket = { session: args[0], number: 1, settled: 0 };
+      return mesh.named.port.call("desk", args[0], "transfer", args, {}, { ticket });
+    },
+  },
+};
+
+test.each(SEEDS.flatMap((seed) => Object.keys(CALLERS).map((caller) => [caller, seed])))(
+  "each transfer of a %s is booked or refunded once (seed %i)",
+  async (caller, seed) => {
+    const generator = seededRandom(seed);
+    const random = () => generator.next();
+    const { mayCrash, call } = CALLERS[caller];
+    const workers = 1 + (seed % 3);
+    await using mesh = await testMesh({ kinds: bank(random), seed, workers, log: "silent" });
+    const pick = () => ACCOUNTS[Math.floor(random() * ACCOUNTS.length)];
+    const transfers = Array.from({ length: TRANSFERS }, (_, i) => ({
+      args: [`t${i}`, pick(), pick()],
+    }));
+    const send = (transfer) => {
+      transfer.outcome = call(mesh, ...transfer.args).catch((error) => error);
+    };
+    for (const transfer of transfers) send(transfer);
+    for (let round = 0; round < 10; round++) {
+      await mesh.advance(random() * 40);
+      const fault = random();
+      if (mayCrash && fault < 0.3) {
+        await mesh.crash();
+        for (const transfer of transfers) send(transfer);
+      } else await mesh.crashWorker(fault < 0.5 ? undefined : `account:${pick()}`);
+    }
+    await mesh.advance(60_000);
+
+    const lines = (
+      await Promise.all(ACCOUNTS.map((key) => mesh.get("account", key).lines()))
+    ).flat();
+    for (const { args, outcome } of transfers) {
+      const [id, , to] = args;
+      const moved = await mesh.get("desk", id).moved();
+      expect([await outcome, moved.length]).toEqual([moved, 2]);
+      for (const [i, cents] of moved.entries()) {
+        const isOwn = ([half]) => half === `${id} ${i + 1}`;
+        const [least, most, ...more] = lines
+          .filter(isOwn)
+          .map(([, each]) => each)
+          .sort((a, b) => a - b);
+        expect([least + most, more]).toEqual([0, []]);
+        const received = (await mesh.get("account", to).lines()).filter(isOwn);
+        if (cents > 0) expect(received).toContainEqual([`${id} ${i + 1}`, cents]);
+      }
+    }
+    expect([await mesh.named.runs.list(), await mesh.deadLetters.list()]).toEqual([[], []]);
+  },
+);
