@@ -148,7 +148,7 @@ export interface Schedule<Name = string> {
   at(time: Date | number, action: Name, ...args: unknown[]): number;
   /**
    * Runs the action every `periodMs` (≥ 1), skipping missed periods. Scheduling the same call again does not add a
-   * second one.
+   * second one. A call that throws becomes a dead letter, unless the period is under a minute.
    *
    * @example
    * ctx.schedule.every(3_600_000, "remind");
@@ -327,8 +327,8 @@ export interface KindContext<
    * Resolves after a delay in ms or at a Date, and at once if that has passed. Rejects at the call's deadline, or if the
    * call's run is cancelled.
    *
-   * Other calls to this agent wait meanwhile, except reads, subscriptions, signals and cancellations. A workflow
-   * stores the time at which the sleep ends, and is unloaded during a long sleep.
+   * Other calls to this agent wait meanwhile, except reads, subscriptions, signals and cancellations. A sleep of a
+   * minute or more makes the call a run, which stores the time at which the sleep ends, and is unloaded meanwhile.
    *
    * @example
    * await ctx.sleep(60_000);

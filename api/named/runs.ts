@@ -97,6 +97,9 @@ export interface Runs {
    * that has caught an earlier cancellation is interrupted again. One that has failed since is deleted instead.
    */
   cancel(agent: string, id: string): Promise<void>;
-  /** Starts another attempt of a run that is not open, and removes its dead letter. Resolves when the agent has been told. */
+  /**
+   * Starts another attempt of a run that is not open, and removes its dead letter. If the run has failed with
+   * MESH_REPLAY_DIFFERS, that attempt accepts the change. Resolves when the agent has been told.
+   */
   replay(agent: string, id: string): Promise<void>;
 }
