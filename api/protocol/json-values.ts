@@ -2,6 +2,8 @@
  * Exact values as JSON, for the client protocol. What JSON lacks is written as `{"$": [tag, ...items]}`. The codec
  * between threads is not used, because it needs Node and is larger than the whole client.
  */
+import { lostGettersOf, valueClassProblem } from "../../mailbox/values/class-members.ts";
+import { lossOf, withLoss } from "../../mailbox/values/stand-ins.ts";
 
 /** A value cannot be encoded or decoded. */
 export class ValueProblem extends Error {
@@ -15,6 +17,7 @@ const ERROR = /^(Eval|Range|Reference|Syntax|Type|URI|Aggregate)?Error$/;
 const CHUNK = 8192;
 /** What an object adds to the size of a value, besides its members. */
 const OBJECT_SIZE = 2;
+const LOST_GETTER = "is a getter, which is not copied; put its value into a plain object";
 
 type Fields = Record<string, unknown>;
 
@@ -47,22 +50,27 @@ function tooDeep(maxDepth: number): ValueProblem {
   return new ValueProblem(`is nested more than ${maxDepth} levels deep; flatten the value`);
 }
 
-/** The JSON text of a value. Errors lose their stacks. Throws {@link ValueProblem}. */
-export function encodeValue(value: unknown, maxDepth: number): string {
+/**
+ * The JSON text of a value. Errors lose their stacks. With `marksGetters`, it names the getters that the copy of an
+ * instance lacks, which only a decoder with `takesGetters` accepts. Throws {@link ValueProblem}.
+ */
+export function encodeValue(value: unknown, maxDepth: number, marksGetters = false): string {
   // Fast path: most results and argument lists are a scalar or a flat list of scalars.
   if (isScalar(value) || (isDense(value) && value.every(isScalar))) return JSON.stringify(value);
-  return JSON.stringify(new Encoder(maxDepth).value(value));
+  return JSON.stringify(new Encoder(maxDepth, marksGetters).value(value));
 }
 
 class Encoder {
   readonly #maxDepth: number;
+  readonly #marksGetters: boolean;
   /** Objects are numbered in the order in which they end. One that has not ended has −1. */
   #numbers: Map<object, number> | undefined;
   #count = 0;
   #depth = 0;
 
-  constructor(maxDepth: number) {
+  constructor(maxDepth: number, marksGetters: boolean) {
     this.#maxDepth = maxDepth;
+    this.#marksGetters = marksGetters;
   }
 
   value(value: unknown): unknown {
@@ -112,10 +120,17 @@ class Encoder {
       while (!ERROR.test(base.constructor.name)) base = Object.getPrototypeOf(base);
       return tagged(base.constructor.name, this.#pairs(value, [...keys]));
     }
+    const isPlain = Object.getPrototypeOf(value) === Object.prototype;
+    const problem = isPlain ? undefined : valueClassProblem(value);
+    if (problem !== undefined) throw new ValueProblem(problem);
     const type = Object.prototype.toString.call(value).slice(8, -1);
     switch (type) {
       case "Object": {
         const keys = Object.keys(value);
+        const lost =
+          this.#marksGetters && (isPlain ? lossOf(value)?.members : lostGettersOf(value));
+        if (lost)
+          return tagged("Instance", [Object.keys(lost).join(), ...this.#pairs(value, keys)]);
         if (keys.includes("$") || keys.includes("__proto__"))
           return tagged(type, this.#pairs(value, keys));
         const fields: Fields = {};
@@ -150,9 +165,12 @@ export class ValueDecoder {
   size = 0;
   readonly #maxDepth: number;
   readonly #maxSize: number;
+  readonly #takesGetters: boolean;
   readonly #objects: [object: object, size: number][] = [];
 
-  constructor(maxDepth: number = Infinity, maxSize: number = Infinity) {
+  /** Set `takesGetters` only for a value that goes to the program, because reading such a getter throws. */
+  constructor(maxDepth: number = Infinity, maxSize: number = Infinity, takesGetters = false) {
+    this.#takesGetters = takesGetters;
     this.#maxDepth = maxDepth;
     this.#maxSize = maxSize;
   }
@@ -216,6 +234,13 @@ export class ValueDecoder {
     switch (tag) {
       case "Object":
         return withPairs({}, items);
+      case "Instance": {
+        if (!this.#takesGetters) throw new TypeError();
+        const names = checked(first, "string").split(",");
+        this.#grow(names.length * LOST_GETTER.length);
+        const members = Object.fromEntries(names.map((name) => [name, LOST_GETTER]));
+        return withLoss(withPairs({}, items.slice(1)), { members, isPassedOn: true });
+      }
       case "Array": {
         const array = withPairs(new Array(checked(first, "number")), items.slice(1));
         this.#grow(array.length);

@@ -54,6 +54,9 @@ export function tagValues<Frame extends object>(frame: Frame, readsTypes: boolea
     const { toJSON } = value as Fields;
     if (typeof toJSON === "function") return convert(toJSON.call(value), depth + 1);
     if (type !== "Object") refuse(`is of the type ${type}, which cannot be sent; send plain data`);
+    // A library's date or number. The full check would make the device client too large.
+    if (typeof (value as Fields).valueOf === "function" && Object(value).valueOf() !== value)
+      refuse("stands for a date or number; convert it to one");
     const entries = Object.entries(value as Fields);
     if (readsTypes && Object.hasOwn(value as Fields, "$type"))
       return tag(type, at(type, entries, depth));

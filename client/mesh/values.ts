@@ -13,7 +13,7 @@ export function valueText(
   maxDepth: number = MAX_CLIENT_DEPTH,
 ): string {
   try {
-    return encodeValue(value, maxDepth);
+    return encodeValue(value, maxDepth, true);
   } catch (error) {
     if (!(error instanceof ValueProblem)) throw error;
     throw new UnsupportedValueError(root + error.path.slice(0, MAX_PATH_LENGTH), error.message);
@@ -22,7 +22,7 @@ export function valueText(
 
 /** A value that the server has sent. */
 export function receivedValue(json: unknown): unknown {
-  return typeof json === "object" ? new ValueDecoder().decode(json) : json;
+  return typeof json === "object" ? new ValueDecoder(Infinity, Infinity, true).decode(json) : json;
 }
 
 /** An error that the server has sent. */

@@ -1,4 +1,5 @@
 /** The check on the per-message path: whether msgpack carries a value unchanged, as it does nearly all messages. */
+import { passesOnLoss } from "./stand-ins.ts";
 
 /** Deeper values take the slow path, which also finds circular ones. */
 const QUICK_DEPTH = 64;
@@ -102,6 +103,7 @@ function walk(value: object, depth: number, parts: number, met: MetObjects): num
   const prototype = Object.getPrototypeOf(value);
   if (prototype !== OBJECT_PROTOTYPE)
     return prototype === Buffer.prototype || prototype === Date.prototype ? left : -1;
+  if (passesOnLoss(value)) return -1;
   let count = 0;
   for (const key in value) {
     const slot = (depth * 16 + count++) & 0xff;

@@ -8,9 +8,17 @@ const COMPILED_FIELD =
 /** By prototype, because reading the source of a class is slow. */
 const isPrivate = new WeakMap<object, boolean>();
 
-/** Declares that the properties of a class of the runtime have all its data, although it has private fields. */
+const copyable = new WeakSet<object>();
+
+/** Declares that the properties of a class of the runtime have all its data, although it has private fields or getters. */
 export function allowCopies({ prototype }: { readonly prototype: object }): void {
   isPrivate.set(prototype, false);
+  copyable.add(prototype);
+}
+
+/** Whether {@link allowCopies} was called for the class of `value`. */
+export function allowsCopies(value: object): boolean {
+  return copyable.has(Object.getPrototypeOf(value));
 }
 
 /** The name of the class of `value` if it has private fields, also inherited ones. */

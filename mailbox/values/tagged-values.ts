@@ -2,6 +2,7 @@
  * The encoded form of values that plain msgpack cannot represent: one extension, whose content is a list that begins
  * with a tag.
  */
+import { leftOut, withLoss } from "./stand-ins.ts";
 
 /** Number of the msgpack extension. */
 export const TAGGED_EXTENSION = 65;
@@ -34,6 +35,12 @@ export const Tag = {
   SHARED: 11,
   /** Id of an earlier {@link Tag.SHARED}. */
   REFERENCE: 12,
+  /** An object, the members that it lacks, and whether those are passed on. See `stand-ins.ts`. */
+  WITH_LOSS: 13,
+  /** Problem, error code, whether it was a function: a part of a step's outcome that was not stored. */
+  LEFT_OUT: 14,
+  /** A list of name and value pairs, and an object with further properties: `Headers` in a step's outcome. */
+  HEADERS: 15,
 } as const;
 
 /** A tag and its items, ready for msgpack. An array, so that each level of nesting takes one stack frame less. */
@@ -114,6 +121,15 @@ export function untagged(list: unknown): unknown {
     case Tag.REFERENCE:
       if (shared.has(first)) return shared.get(first);
       throw malformed("a reference to an earlier object");
+    case Tag.WITH_LOSS:
+      return withLoss(recordOf(first), {
+        members: recordOf(second) as Record<string, string>,
+        isPassedOn: items[3] === true,
+      });
+    case Tag.LEFT_OUT:
+      return leftOut(textOf(first), { code: textOf(second), isFunction: items[3] === true });
+    case Tag.HEADERS:
+      return Object.assign(new Headers(listOf(first) as [string, string][]), recordOf(second));
     default:
       throw malformed("a known tag");
   }
@@ -160,6 +176,11 @@ function withProperties<T extends object>(
 function listOf(item: unknown): unknown[] {
   if (Array.isArray(item)) return item;
   throw malformed("a list");
+}
+
+function recordOf(item: unknown): object {
+  if (Object.getPrototypeOf(item ?? 0) === Object.prototype) return item as object;
+  throw malformed("an object");
 }
 
 function textOf(item: unknown): string {

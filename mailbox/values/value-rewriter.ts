@@ -1,6 +1,7 @@
 /** The slow path of encoding: rewrites a value that is not plain into one that msgpack carries, or refuses it. */
 import { types } from "node:util";
 import { AuthorizedMessage } from "./authorized-message.ts";
+import { lostGettersOf, valueClassProblem } from "./class-members.ts";
 import { MAX_DEPTH } from "./max-depth.ts";
 import {
   isPlainBigInt,
@@ -11,7 +12,8 @@ import {
   MAX_PARTS,
   OBJECT_PARTS,
 } from "./plain-values.ts";
-import { classWithPrivateFields } from "./private-fields.ts";
+import { allowsCopies, classWithPrivateFields } from "./private-fields.ts";
+import { type Loss, leftOut, lossOf, type Omission, omissionOf } from "./stand-ins.ts";
 import { ERROR_CLASSES, isKnownView, Tag, type Tagged, tagged } from "./tagged-values.ts";
 
 /** Levels that the runtime's own records may add around a value that it forwards. */
@@ -29,6 +31,11 @@ export interface ValuePolicy {
   readonly mode?: "exact" | "forward" | "raw";
   /** Called for each object that is not plain or binary. It refuses one by throwing. */
   readonly onInstance?: ((value: object, pathOf: () => string) => void) | undefined;
+  /**
+   * Gives what is encoded in place of an object, which is the property `key` of its parent. With it, a part that cannot be
+   * carried becomes a stand-in, instead of being refused.
+   */
+  readonly substitute?: (value: object, key: unknown, pathOf: () => string) => object;
   /** Makes the error for a value that cannot be carried. Default: a TypeError. */
   readonly errorOf?: (path: string, problem: string) => Error;
 }
@@ -49,6 +56,7 @@ const SHOWN_KEY = 40;
 export class ValueRewriter {
   readonly #policy: ValuePolicy;
   readonly #isForwarding: boolean;
+  readonly #isPartial: boolean;
   #root = "";
   #steps: Step[] = [];
   /** The objects that contain the current one, and how many steps lead to each. */
@@ -64,6 +72,7 @@ export class ValueRewriter {
   constructor(policy: ValuePolicy) {
     this.#policy = policy;
     this.#isForwarding = policy.mode === "forward";
+    this.#isPartial = policy.substitute !== undefined;
   }
 
   /** Rewrites `value`, whose path is `root`, for msgpack. Throws the policy's error if it is unsupported. */
@@ -113,15 +122,18 @@ export class ValueRewriter {
         return value === null ? null : this.#object(value);
       case "function":
         if (this.#isForwarding) return undefined;
-        throw this.#refusal("is a function, which cannot be copied; send data instead");
+        return this.#refuse("is a function, which cannot be copied; send data instead", value);
       case "symbol":
-        throw this.#refusal("is a symbol, which cannot be copied; send a string instead");
+        return this.#refuse("is a symbol, which cannot be copied; send a string instead");
       default:
         return value;
     }
   }
 
   #object(value: object): unknown {
+    // Any other look at a stand-in is a use of it.
+    const omission = this.#isPartial ? omissionOf(value) : undefined;
+    if (omission !== undefined) return omitted(omission);
     if (value instanceof AuthorizedMessage)
       return new AuthorizedMessage(value.requires, value.token, this.#value(value.message));
     if (this.#done.has(value)) return this.#reference(value);
@@ -129,13 +141,18 @@ export class ValueRewriter {
     const id = this.#sharedIds.get(value);
     // The id wraps it in one more level.
     const levels = id === undefined ? 1 : 2;
+    const problem = this.#nestingProblem(value, levels);
+    if (problem !== undefined) return this.#refuse(problem);
+    const source = this.#policy.substitute?.(value, this.#steps.at(-1), this.#pathOf) ?? value;
+    if (source !== value && omissionOf(source) !== undefined) return this.#object(source);
     this.#enter(value, levels);
     let rewritten: unknown;
-    if (Array.isArray(value)) rewritten = this.#array(value);
-    else if (Object.getPrototypeOf(value) === Object.prototype) rewritten = this.#record(value);
+    if (Array.isArray(source)) rewritten = this.#array(source);
+    else if (Object.getPrototypeOf(source) === Object.prototype)
+      rewritten = this.#withLoss(this.#record(source), lossOf(source));
     else {
-      if (!ArrayBuffer.isView(value)) this.#policy.onInstance?.(value, this.#pathOf);
-      rewritten = this.#instance(value);
+      if (!ArrayBuffer.isView(source)) this.#policy.onInstance?.(source, this.#pathOf);
+      rewritten = this.#instance(source);
     }
     this.#ancestors.pop();
     this.#ancestorSteps.pop();
@@ -144,16 +161,19 @@ export class ValueRewriter {
     return id === undefined ? rewritten : tagged([Tag.SHARED, id, rewritten]);
   }
 
-  #enter(value: object, levels: number): void {
+  #nestingProblem(value: object, levels: number): string | undefined {
     const ancestor = this.#ancestors.indexOf(value);
     if (ancestor >= 0) {
       const target = this.#path(this.#ancestorSteps[ancestor]);
-      throw this.#refusal(`is circular: it refers back to ${target}; send an id instead`);
+      return `is circular: it refers back to ${target}; send an id instead`;
     }
     const slack = this.#isForwarding ? ENVELOPE_DEPTH : 0;
+    if (this.#depth + levels <= MAX_DEPTH + slack) return undefined;
+    return `is nested more than ${MAX_DEPTH} levels deep; flatten the value`;
+  }
+
+  #enter(value: object, levels: number): void {
     this.#depth += levels;
-    if (this.#depth > MAX_DEPTH + slack)
-      throw this.#refusal(`is nested more than ${MAX_DEPTH} levels deep; flatten the value`);
     this.#ancestors.push(value);
     this.#ancestorSteps.push(this.#steps.length);
     this.#count(OBJECT_PARTS, 0);
@@ -195,12 +215,39 @@ export class ValueRewriter {
     if (keys.length > MAX_KEYS || !keys.every(isPlainKey))
       return this.#properties([Tag.OBJECT], value, keys);
     const record: Record<string, unknown> = {};
-    for (const key of keys) record[key] = this.#member(key, Reflect.get(value, key));
+    for (const key of keys) record[key] = this.#member(key, this.#read(value, key));
     return record;
   }
 
+  #read(value: object, key: string): unknown {
+    if (!this.#isPartial) return Reflect.get(value, key);
+    this.#steps.push(key);
+    try {
+      return Reflect.get(value, key);
+    } catch {
+      return leftOut(`${this.#path()} is a getter that has thrown`);
+    } finally {
+      this.#steps.pop();
+    }
+  }
+
+  /** Adds the members that a rewritten object lacks. */
+  #withLoss(record: unknown, loss: Loss | undefined): unknown {
+    if (loss === undefined || !(loss.isPassedOn || this.#isPartial)) return record;
+    // As a shared object, the list is written once for all instances of a class.
+    const id = this.#sharedIds.get(loss.members);
+    let members: unknown;
+    if (this.#done.has(loss.members)) members = this.#reference(loss.members);
+    else {
+      members = this.#record(loss.members);
+      this.#done.set(loss.members, 0);
+      if (id !== undefined) members = tagged([Tag.SHARED, id, members]);
+    }
+    return tagged([Tag.WITH_LOSS, record, members, loss.isPassedOn]);
+  }
+
   #properties(list: unknown[], value: object, keys: readonly string[]): Tagged {
-    for (const key of keys) list.push(textOf(key), this.#member(key, Reflect.get(value, key)));
+    for (const key of keys) list.push(textOf(key), this.#member(key, this.#read(value, key)));
     return tagged(list);
   }
 
@@ -230,21 +277,13 @@ export class ValueRewriter {
     if (types.isRegExp(value)) return tagged([Tag.REGEXP, textOf(value.source), value.flags]);
     if (isError(value)) return this.#error(value);
     if (types.isBoxedPrimitive(value)) return tagged([Tag.BOXED, this.#value(value.valueOf())]);
-    if (!this.#isForwarding) this.#refuseHiddenContent(value, kind);
-    return this.#record(value);
-  }
-
-  /** Refuses an object whose content is not in its properties, such as a URL or an iterator. */
-  #refuseHiddenContent(value: object, kind: string): void {
-    if (kind === "Promise")
-      throw this.#refusal("is of type Promise, which cannot be copied; await it first");
-    if (kind !== "Object" && kind !== "Module")
-      throw this.#refusal(`is of type ${kind}, which cannot be copied; send its data instead`);
-    const className = classWithPrivateFields(value);
-    if (className !== undefined)
-      throw this.#refusal(
-        `is an instance of ${className}, whose private fields cannot be copied; use its data as a plain object`,
-      );
+    if (this.#isForwarding) return this.#record(value);
+    if (this.#isPartial && kind === "Headers")
+      return tagged([Tag.HEADERS, [...(value as Headers)], this.#record(value)]);
+    const problem = valueClassProblem(value) ?? hiddenContentProblem(value, kind);
+    if (problem !== undefined) return this.#refuse(problem);
+    const members = allowsCopies(value) ? undefined : lostGettersOf(value);
+    return this.#withLoss(this.#record(value), members && { members, isPassedOn: true });
   }
 
   #error(error: Error): Tagged {
@@ -259,6 +298,14 @@ export class ValueRewriter {
     return this.#properties(list, error, [...hidden, ...keys]);
   }
 
+  /** Throws the policy's error for the current part, or else leaves that part out. */
+  #refuse(problem: string, part?: unknown): Tagged {
+    if (!this.#isPartial) throw this.#refusal(problem);
+    const isFunction = typeof part === "function";
+    const standIn = omissionOf(part) ? part : leftOut(`${this.#path()} ${problem}`, { isFunction });
+    return omitted(omissionOf(standIn) as Omission);
+  }
+
   #refusal(problem: string): Error {
     const path = this.#path();
     return this.#policy.errorOf?.(path, problem) ?? new TypeError(`${path} ${problem}`);
@@ -270,6 +317,20 @@ export class ValueRewriter {
     if (count > 3 * SHOWN_STEPS) steps.splice(SHOWN_STEPS, count - 2 * SHOWN_STEPS, " … ");
     return this.#root + steps.join("");
   }
+}
+
+function omitted({ problem, code, isFunction }: Omission): Tagged {
+  return tagged([Tag.LEFT_OUT, textOf(problem), code, isFunction]);
+}
+
+/** Why an object is refused whose content is not in its properties, such as a URL or an iterator. */
+function hiddenContentProblem(value: object, kind: string): string | undefined {
+  if (kind === "Promise") return "is of type Promise, which cannot be copied; await it first";
+  if (kind !== "Object" && kind !== "Module")
+    return `is of type ${kind}, which cannot be copied; send its data instead`;
+  const className = classWithPrivateFields(value);
+  if (className === undefined) return undefined;
+  return `is an instance of ${className}, whose private fields cannot be copied; use its data as a plain object`;
 }
 
 function textOf(text: string): string | Tagged {

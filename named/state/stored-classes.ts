@@ -1,6 +1,7 @@
 /** Refuses the instances of classes that would come back from the store as something else. */
 import { UnsupportedValueError } from "../../api/actor/unsupported-value.ts";
 import { isHandle } from "../../api/named/handle-display.ts";
+import { valueClassProblem } from "../../mailbox/values/class-members.ts";
 import { classesOf, classWithPrivateFields } from "../../mailbox/values/private-fields.ts";
 
 /** The paths of values that an action expects to find as it left them, unlike arguments and results. */
@@ -10,8 +11,8 @@ const KEPT_VALUE = /^(?:state|tables)\b/;
 const accepted = new WeakSet<object>();
 
 /**
- * Throws UnsupportedValueError for a handle, for an instance with private fields, and in a state or a row also for an
- * instance with methods or getters. An error is accepted, because its copy is an error too.
+ * Throws UnsupportedValueError for a handle, a value class or an instance with private fields, and in a state or a row
+ * also for an instance with methods or getters. An error is accepted, because its copy is an error too.
  */
 export function checkInstance(value: object, pathOf: () => string): void {
   const prototype: object | null = Object.getPrototypeOf(value);
@@ -20,6 +21,8 @@ export function checkInstance(value: object, pathOf: () => string): void {
     const problem = "is a handle, which cannot be stored; store the key, and call ctx.get with it";
     throw new UnsupportedValueError(pathOf(), problem);
   }
+  const problem = valueClassProblem(value);
+  if (problem !== undefined) throw new UnsupportedValueError(pathOf(), problem);
   const classes = classesOf(prototype);
   const refusal = (lost: string): UnsupportedValueError =>
     new UnsupportedValueError(

@@ -398,13 +398,14 @@ export class WebSession implements Principal {
 
   #decode(json: unknown, name: string): unknown {
     if (json === null) return null;
-    const decoder = new ValueDecoder(MAX_CLIENT_DEPTH, this.#access.limits.maxMessageBytes);
+    const { maxMessageBytes } = this.#access.limits;
+    const decoder = new ValueDecoder(MAX_CLIENT_DEPTH, maxMessageBytes, name === "args");
     try {
       return decoder.decode(json);
     } catch (error) {
       throw new UnsupportedValueError(name, (error as Error).message);
     } finally {
-      this.link?.charge(Math.min(decoder.size, this.#access.limits.maxMessageBytes));
+      this.link?.charge(Math.min(decoder.size, maxMessageBytes));
     }
   }
 

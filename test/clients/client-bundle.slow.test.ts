@@ -63,6 +63,8 @@ test("it contains nothing of the runtime", async () => {
     "coordination/primitives/bounded-map.ts",
     "coordination/primitives/check.ts",
     "coordination/primitives/token-bucket.ts",
+    "mailbox/values/class-members.ts",
+    "mailbox/values/stand-ins.ts",
     "platform/back-off.ts",
     "platform/files/atomic-write.ts",
     "platform/pending-requests.ts",

@@ -62,7 +62,7 @@ test("types reach actions, events and users", async () => {
   expect([code, stdout]).toEqual([0, ""]);
 });
 
-test("a page's bundle is under 40 kB, and has nothing of the server", async () => {
+test("a page's bundle is under 42 kB, and has nothing of the server", async () => {
   const input = join(projectWith(FILES).directory, "page.ts");
   const { output } = await build({
     input,
@@ -72,5 +72,5 @@ test("a page's bundle is under 40 kB, and has nothing of the server", async () =
   });
   const [{ code, imports }] = output;
   expect([imports, code.includes("only on the server")]).toEqual([[], false]);
-  expect(Buffer.byteLength(code)).toBeLessThan(40_000);
+  expect(Buffer.byteLength(code)).toBeLessThan(42_000);
 });
