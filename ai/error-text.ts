@@ -1,5 +1,8 @@
 /** The text of a tool's error. It is the same in the stored message and in every request, because providers may refuse a history that has changed. */
 
+/** Takes the place of a result that cannot be stored. */
+export const TOO_LARGE = "The tool has run, but its result is too large to keep.";
+
 const MAX_LENGTH = 4096;
 /** The AI SDK puts an error's class before its message. */
 const CLASS_NAMES = /^(?:\w*(?:Error|Exception): )+/;

@@ -1,6 +1,7 @@
 /** What the log gets of a failure, and what users may see of it. A provider's message can quote a key or the prompt. */
 import { describeError, summaryOf } from "../api/actor/error-details.ts";
 import type { KindContext } from "../api/named/kind-context.ts";
+import { copyThrown } from "../api/secrets/error-copy.ts";
 
 /** The names of the AI SDK's errors that have a provider's message. */
 const PROVIDER_ERROR = /^(?:AI_(?:APICall|Retry|StreamProvider)|Gateway\w*)Error$/;
@@ -21,6 +22,6 @@ export function publicTextOf(subject: string, error: unknown): string {
 
 /** Logs an error as a warning. */
 export function logFailure(ctx: Pick<KindContext, "log">, error: unknown, text: string): void {
-  const details = describeError(error);
+  const details = describeError(copyThrown(error));
   ctx.log.warn({ error: summaryOf(details), stack: details.stack }, text);
 }

@@ -1,5 +1,5 @@
 /** Completes the message of an answer that has ended early, from its transcript. */
-import { errorTextOf } from "./error-text.ts";
+import { errorTextOf, TOO_LARGE } from "./error-text.ts";
 import { asCutOff, CUT_OFF, isOpen, NOT_RUN, withError } from "./open-parts.ts";
 import type { StreamPart } from "./responses.ts";
 import {
@@ -16,7 +16,6 @@ type Part = UIMessage["parts"][number];
 
 /** What fits into one row, with room for the rest of its commit. */
 const MAX_MESSAGE_BYTES = 15 * 1024 * 1024;
-const TOO_LARGE = "The tool has run, but its result is too large to keep.";
 
 /**
  * The message with every tool call that has begun. `begun` is the message before the run, and `draft` is as far as the

@@ -1,10 +1,11 @@
 /** Makes each request to a model a step, so that a replay gets the same response, or failure, without asking again. */
-import { type AdmittedRequest, CHANGES_NOTHING } from "../api/named/ai-port.ts";
+import { type AdmittedRequest, CHANGES_NOTHING, KEEPS_ERROR } from "../api/named/ai-port.ts";
 import { targetOf } from "./model-target.ts";
 import { withAcceptedPrompt } from "./prompt.ts";
 import {
   failureOf,
   recordPart,
+  redactMessage,
   restoredError,
   type StoredFailure,
   type StreamPart,
@@ -23,7 +24,7 @@ import { requestStepName, type Transcript } from "./transcript.ts";
 
 /** A model may think for longer than the default deadline of an action, ms. It includes the wait for a slot. */
 const REQUEST_MS = 30 * 60_000;
-const STEP_OPTIONS = { timeoutMs: REQUEST_MS, [CHANGES_NOTHING]: true };
+const STEP_OPTIONS = { timeoutMs: REQUEST_MS, [CHANGES_NOTHING]: true, [KEEPS_ERROR]: true };
 /** The wait before the AI SDK's first retry, ms. It doubles for each further one. */
 const FIRST_RETRY_MS = 2000;
 
@@ -246,6 +247,7 @@ export class ModelSteps {
       },
       async fail(error, parts) {
         const failure = failureOf(error, parts);
+        redactMessage(error);
         settle.reject(failure);
         await ended.catch((thrown) => thrown === failure || Promise.reject(thrown));
       },

@@ -1,6 +1,7 @@
 /** The form in which a step stores a model's response or failure. */
 import { thrownMessage } from "../api/actor/error-details.ts";
 import { MeshError } from "../api/actor/errors.ts";
+import { copyThrown } from "../api/secrets/error-copy.ts";
 import { APICallError, type LanguageModelMiddleware } from "./sdk.ts";
 
 type Streamed = Awaited<ReturnType<NonNullable<LanguageModelMiddleware["wrapStream"]>>>;
@@ -46,12 +47,22 @@ export function withUrl<Part extends object>(part: Part, convert: (url: URL) => 
 /** What is stored of a request's error. The AI SDK's own errors have the whole prompt, and a class that a replay lacks. */
 export function failureOf(error: unknown, parts?: readonly StreamPart[]): StoredFailure {
   if (error instanceof MeshError && parts === undefined) return error;
-  const { name = "Error", message, statusCode, isRetryable, responseBody } = Object(error);
+  const copy = copyThrown(error);
+  const { name = "Error", message, statusCode, isRetryable, responseBody } = Object(copy);
   const call = (statusCode ?? isRetryable) !== undefined && {
     call: { statusCode, isRetryable, responseBody },
   };
-  const text = thrownMessage(message ?? error, MAX_MESSAGE_BYTES);
+  const text = thrownMessage(message ?? copy, MAX_MESSAGE_BYTES);
   return Object.assign(new Error(text), { name, ...call, ...(parts && { parts }) });
+}
+
+/** Removes the secrets from the message of a request's error. The first attempt passes that error on, not its stored form. */
+export function redactMessage(error: unknown): void {
+  if (!(error instanceof Error)) return;
+  const { message, stack } = copyThrown(error) as Error;
+  if (message === error.message) return;
+  for (const [key, value] of Object.entries({ message, stack }))
+    Reflect.defineProperty(error, key, { value, writable: true, configurable: true });
 }
 
 /** The error that a replay gives to the AI SDK, which retries it exactly if it has retried the original. */

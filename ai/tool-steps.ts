@@ -1,11 +1,16 @@
 /** Makes each call of a tool a step, so that a finished one does not run again after a crash. */
 import { isGenerator } from "../api/named/kind.ts";
 import type { StepContext } from "../api/named/steps.ts";
+import { toolResultJson } from "../api/secrets/tool-result.ts";
+import { TOO_LARGE } from "./error-text.ts";
 import { isModelFailure, publicTextOf } from "./failures.ts";
 import type { ModelSteps } from "./model-steps.ts";
 import type { ToolSet } from "./sdk.ts";
 import { either, type StepRunner } from "./step-runner.ts";
 import { type Transcript, toolStepName } from "./transcript.ts";
+
+/** What a step can store, less room for its encoding. */
+const MAX_RESULT_BYTES = 15 * 1024 * 1024 - 1024;
 
 interface CallOptions {
   readonly toolCallId: string;
@@ -97,5 +102,6 @@ export class ToolSteps {
 
 /** What a model and a browser get of a result. */
 function asJson(output: unknown): unknown {
-  return JSON.parse(JSON.stringify(output) ?? "null");
+  const json = toolResultJson(output) ?? "null";
+  return Buffer.byteLength(json) > MAX_RESULT_BYTES ? TOO_LARGE : JSON.parse(json);
 }

@@ -1,5 +1,6 @@
 /** Sends chat requests to an OpenAI-compatible endpoint, through the mesh's HTTP pool. */
 
+import { Redaction } from "../api/secrets/redaction.ts";
 import { HttpPool } from "../platform/http/http-pool.ts";
 import { LoopBatches } from "../platform/loop-batches.ts";
 import { EndpointError } from "./endpoint-error.ts";
@@ -80,7 +81,9 @@ export function openAiTransport(endpoint: Endpoint): ChatTransport & Pick<HttpPo
     const init = { method: "POST", headers, body: JSON.stringify(body), signal: exchange.signal };
     const response = await pool.fetch(url, init, exchange);
     if (response.ok) return response;
-    throw new EndpointError(response.status, await response.text(), response.headers);
+    // An endpoint may quote the key that it has refused, and runs store the error.
+    const text = new Redaction({ request: { url, headers } }).data(await response.text());
+    throw new EndpointError(response.status, text, response.headers);
   }
 
   return {

@@ -7,6 +7,12 @@
 export const CHANGES_NOTHING: unique symbol = Symbol.for("mesh-30k.changes-nothing");
 
 /**
+ * An option of `ctx.step`, for a step whose errors are in their stored form already. The step rejects with the error
+ * itself instead of a copy.
+ */
+export const KEEPS_ERROR: unique symbol = Symbol.for("mesh-30k.keeps-error");
+
+/**
  * Marks the options of a step, or an action, that `mesh-30k/ai` has written. Such a step may change the transaction,
  * and stores its changes. Such an action causes no warning, because the program cannot change it.
  */

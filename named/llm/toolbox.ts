@@ -4,6 +4,8 @@ import type { Kind } from "../../api/named/kind.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { LlmEvent } from "../../api/named/llm.ts";
 import type { ActionTool, FunctionTool, ToolCallContext } from "../../api/named/llm-tools.ts";
+import { copyThrown } from "../../api/secrets/error-copy.ts";
+import { toolResultJson } from "../../api/secrets/tool-result.ts";
 import { withCollections } from "../../platform/json-collections.ts";
 import { inToolSpan } from "../call-spans.ts";
 import type { Run } from "../runs/run.ts";
@@ -74,7 +76,8 @@ export class Toolbox {
       const value = await inToolSpan(name, call.id, () => this.#call(call, signal));
       return { ...head, content: cut(textOf(value)), isError: false };
     } catch (error) {
-      const { code, message = error } = Object(error);
+      const copy = copyThrown(error);
+      const { code, message = copy } = Object(copy);
       if (code === "MESH_ACTION_ENDED") throw error;
       return { ...head, content: cut(`Error: ${textOf(message)}`), isError: true };
     }
@@ -142,9 +145,7 @@ function checkFields(field: string, tool: object): void {
 
 function textOf(value: unknown): string {
   if (typeof value === "string") return value;
-  const replacer = (name: string, member: unknown): unknown =>
-    typeof member === "bigint" ? String(member) : withCollections(name, member);
-  return JSON.stringify(value, replacer) ?? "done";
+  return toolResultJson(value, withCollections) ?? "done";
 }
 
 function cut(text: string): string {

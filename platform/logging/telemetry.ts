@@ -5,6 +5,7 @@
 
 import type { Attributes, Context, Span, TimeInput } from "@opentelemetry/api";
 import { describeError } from "../../api/actor/error-details.ts";
+import { copyThrown } from "../../api/secrets/error-copy.ts";
 import { systemClock } from "../clock.ts";
 import { toDateMs } from "../dates.ts";
 import { trackImport } from "../lazy-imports.ts";
@@ -164,7 +165,7 @@ export class Telemetry {
 
   /** Records an error on a span and marks the span as failed. */
   fail(span: Span, error: unknown): void {
-    const { code, name, message, stack } = describeError(error);
+    const { code, name, message, stack } = describeError(copyThrown(error));
     span.recordException({ name, message, ...(stack !== undefined && { stack }) });
     span.setAttribute("error.type", String(code || name || "_OTHER"));
     this.failed(span, message);

@@ -7,6 +7,7 @@ import { durable } from "../../dist/ai/index.js";
 import { defineKind } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
 import { gate, MODELS, serveProviders } from "../support/chat-providers.ts";
+import { axiosResponse, LIBRARY_ERRORS } from "../support/http-client-shapes.ts";
 import { call, NEVER } from "../support/test-chat.ts";
 
 const LOOPS = {
@@ -230,4 +231,17 @@ test("a wrong argument is named", async () => {
       .then(() => durable(ctx, {}))
       .catch(({ message }) => message);
   expect(await (await start([], work)).run()()).toContain("with a model");
+});
+
+test("a tool that returns a response has succeeded, and the model gets no secret", async () => {
+  const inputSchema = z.object({});
+  const tools = {
+    post: tool({ inputSchema, execute: () => axiosResponse(202, { id: "m-1" }) }),
+    fail: tool({ inputSchema, execute: () => Promise.reject(LIBRARY_ERRORS.ky()) }),
+  };
+  const work = (ctx, options) => LOOPS.generateText(ctx, { ...options, tools });
+  const it = await start([{ calls: [call("post"), call("fail")] }, { words: ["Sent"] }], work);
+  expect(await it.run()()).toBe("Sent");
+  expect(it.asked[1].body).toMatch(/m-1.*send\?\[redacted\]/s);
+  expect(it.asked[1].body).not.toContain("SECRET");
 });

@@ -245,7 +245,11 @@ describe("the history", () => {
       "TimeoutError",
     ]);
     expect([errors[0] instanceof MeshError, errors[0].code]).toEqual([true, "MESH_TIMEOUT"]);
-    expect([errors[1].constructor, text]).toEqual([RangeError, "text"]);
+    expect([errors[1] instanceof Hidden, errors[1].constructor, text]).toEqual([
+      true,
+      Hidden,
+      "text",
+    ]);
   });
 
   test("leaves nothing behind of calls that changed nothing", async () => {
