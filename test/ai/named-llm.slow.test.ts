@@ -207,12 +207,15 @@ describe("cancellation", () => {
 });
 
 test("an action whose worker dies during a model call runs again, and commits once", async () => {
-  const script = [call("note"), { text: "lost", delayMs: MINUTE_MS }, call("note"), "done"];
+  // The run replays the first answer and its tool, so only the request that was cut off is repeated.
+  const replies = [call("note"), { text: "lost", delayMs: MINUTE_MS }, "done"];
+  const script = () => replies.shift() ?? "asked too often";
   const { mesh, agent } = await meshOf({ script }, async (ctx) => {
     const note = { run: () => ctx.state.notes.push("tea") };
     return (await ctx.llm.complete({ prompt: "go", tools: { note } })).text;
   });
   const text = agent.run();
+  while (replies.length > 1) await mesh.advance(10);
   await mesh.advance(1000);
   await mesh.crashWorker("agent:a");
   expect(await text).toBe("done");
