@@ -12,6 +12,18 @@ export const history: Kind = defineKind({
   },
 });
 
+/** The kind whose action awaits a changing call of a `history`. */
+export const relay: Kind = defineKind({
+  state: () => ({ count: 0 }),
+  actions: {
+    async add(ctx) {
+      const counter = ctx.get(history, ctx.key) as unknown as { add(): Promise<number> };
+      ctx.state.count = await counter.add();
+      return ctx.state.count;
+    },
+  },
+});
+
 const threadKind = (): Kind =>
   defineKind({
     state: () => ({ owner: "nobody", updates: 0 }),

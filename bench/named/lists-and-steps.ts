@@ -58,9 +58,20 @@ const callsBesideLists: Contestant = (measured) =>
     measured("slowdown", 100 * (median(ratios.slice(2 * ROUNDS)) - 1));
   });
 
+/** Each of `callers` awaits one call of its own agent after the other. A round has `ROUND` calls of each. */
+function callsOf(kind: string, callers: number): Contestant {
+  return timed(async (mesh) => async (round) => {
+    const call = async (_: unknown, key: number): Promise<void> => {
+      for (let i = 1; i <= ROUND; i++)
+        assert.equal(await mesh.get(kind, `${key}`).add(), round * ROUND + i);
+    };
+    await Promise.all(Array.from({ length: callers }, call));
+  });
+}
+
 const metrics = { mean: { unit: "ms", better: "less" } } as const;
 
-/** The benchmarks of watched lists and of steps, with a `dataDir`. */
+/** The benchmarks of watched lists, steps and awaited calls, with a `dataDir`. */
 export const LISTS_AND_STEPS: readonly Bench[] = [
   // Changes an indexed field of 128 agents in two equal kinds, one of which has open lists that match none. It
   // alternates short rounds of both, and reports the median of their ratios.
@@ -86,4 +97,12 @@ export const LISTS_AND_STEPS: readonly Bench[] = [
       }),
     },
   },
+  // The mean time that a caller waits, in 1,000 calls of each after as many for warming up.
+  ...[1, 64].map((callers) => ({
+    name: `named.awaited-call-${callers}`,
+    question: `How long does an action take that awaits a changing call, with ${callers} at a time?`,
+    metrics,
+    ours: callsOf("relay", callers),
+    peers: { "a durable call": callsOf("history", callers) },
+  })),
 ];
