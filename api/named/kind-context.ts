@@ -242,8 +242,9 @@ export interface KindContext<
    * again after a crash or an error, a finished step returns its stored result without running. A call with a step is a
    * workflow, and continues even if its caller goes away (docs/workflows.md).
    *
-   * Rejects with the error of the last attempt, MESH_CANCELLED or MESH_STEP_LIMIT. If `run` changes the action's
-   * transaction, the whole run fails with MESH_STEP_CHANGES.
+   * Rejects with the stored copy of the last attempt's error, MESH_CANCELLED or MESH_STEP_LIMIT. If `run` changes the
+   * action's transaction, the whole run fails with MESH_STEP_CHANGES. It also fails if it uses a part of the result that
+   * cannot be stored, such as the body of a `Response`.
    *
    * @example
    * const receipt = await ctx.step("charge", ({ id }) => charge(ctx.state.cents, { idempotencyKey: id }));

@@ -9,6 +9,7 @@ import {
 } from "../../mailbox/values/class-members.ts";
 import { leftOut, lossOf, omissionOf, withLoss } from "../../mailbox/values/stand-ins.ts";
 import { MeshError } from "../actor/errors.ts";
+import { isRefusal } from "../actor/refusal.ts";
 import {
   copyHeaders,
   isHeaders,
@@ -69,6 +70,11 @@ export function copyThrown(thrown: unknown, build: ErrorBuilder = withSameClass)
     const message = "an error was thrown that cannot be read";
     return build(new Error(message), { hidden: { message }, own: {} });
   }
+}
+
+/** A thrown value as a log or a stored failure may have it. Never throws. */
+export function withoutSecrets(thrown: unknown): unknown {
+  return isOwnError(thrown) || isRefusal(thrown) ? thrown : copyThrown(thrown);
 }
 
 class ThrownCopier {

@@ -1,5 +1,6 @@
 import { describeError, summaryOf } from "../../api/actor/error-details.ts";
 import type { Clock, Log } from "../../api/actor/ports.ts";
+import { withoutSecrets } from "../../api/secrets/error-copy.ts";
 
 /**
  * In each time window, at most one error is logged per topic (kind, action and error code), for at most `MAX_TOPICS`
@@ -34,7 +35,7 @@ export class ErrorLog {
       return;
     }
     this.#topics.add(topic);
-    const details = describeError(error);
+    const details = describeError(withoutSecrets(error));
     const actor = kind && `${kind}:${key ?? "*"}`;
     const fields = { actor, action, error: summaryOf(details), stack: details.stack };
     this.#ports.log.warn({ ...fields, omitted: this.#omitted }, text);

@@ -7,6 +7,7 @@ import { isRefusal, RefusalError } from "../../api/actor/refusal.ts";
 import { isConflict, ready } from "../../api/actor/result.ts";
 import { type Call, isWake } from "../../api/named/call.ts";
 import { ConflictError } from "../../api/named/conflict-error.ts";
+import { withoutSecrets } from "../../api/secrets/error-copy.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { isThenable } from "../../platform/promises.ts";
@@ -444,9 +445,12 @@ export class ActionOutcomes {
   errorOutcome(cell: AgentCell, error: unknown): TurnAnswer {
     const conflict = operationConflict(this.#thread, cell, error);
     if (conflict !== undefined) return conflict;
-    const reply = errorReply(error, this.#thread.plan.maxPayloadBytes);
-    if (this.frameKind(cell) === FrameKind.ASK) return ready(reply);
-    const { code, name, message } = describeError(error);
+    const { maxPayloadBytes } = this.#thread.plan;
+    if (this.frameKind(cell) === FrameKind.ASK) return ready(errorReply(error, maxPayloadBytes));
+    // A dead letter or an operation's report stores this error.
+    const stored = withoutSecrets(error);
+    const reply = errorReply(stored, maxPayloadBytes);
+    const { code, name, message } = describeError(stored);
     // Attach the error reply, so that `all` can report the same error as a direct call would get.
     return new RefusalError(String(code || name || "Error"), message, undefined, reply);
   }
@@ -498,7 +502,7 @@ export class ActionOutcomes {
 
   /** Logs a call's error as a warning. */
   log({ name }: Activation, [, action]: Call, error: unknown, text: string): void {
-    const details = describeError(error);
+    const details = describeError(withoutSecrets(error));
     const fields = { actor: name, action, error: summaryOf(details), stack: details.stack };
     this.#thread.ports.log.warn(fields, text);
   }

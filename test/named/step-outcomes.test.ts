@@ -63,9 +63,12 @@ describe("the error of a step", () => {
     },
   );
 
-  test("has no secret in the log, the run's record or a dead letter", async () => {
-    const work = (ctx) =>
-      ctx.step("send", () => Promise.reject(LIBRARY_ERRORS.ky()), { attempts: 2 });
+  const send = () => Promise.reject(LIBRARY_ERRORS.ky());
+  test.each([
+    ["in a step", (ctx) => ctx.step("send", send, { attempts: 2 })],
+    ["after a step", (ctx) => ctx.step("first", () => 1).then(send)],
+    ["in an action without steps", send],
+  ])("thrown %s has no secret in the log, the run's record or a dead letter", async (_, work) => {
     const { mesh, oneWay, stored } = await start(work, { log: undefined });
     await oneWay.work();
     await mesh.advance(HOUR_MS);
