@@ -1,7 +1,7 @@
 /** Whether a call is made for a user, and what tells one user from another. */
 
 import { createHash } from "node:crypto";
-import type { MeshError } from "../api/actor/errors.ts";
+import { InvalidOptionError, type MeshError } from "../api/actor/errors.ts";
 import type { CallOrigin } from "../api/named/client-port.ts";
 import { MAX_CLIENT_DEPTH } from "../api/protocol/client-frames.ts";
 import { encodeValue } from "../api/protocol/json-values.ts";
@@ -43,12 +43,45 @@ export function userOf(origin: CallOrigin): CallOrigin {
 }
 
 /**
- * A user's identity as text: its `id`, or else its `sub`, or else the whole value. Throws if that is not plain data.
+ * Who a user is: the user itself if it is a string, number or bigint, and otherwise its `id`, or else its `sub`. So 7,
+ * "7" and `{ id: 7 }` are one user, as a database and a token spell it. Undefined if that value would not tell two
+ * users apart. Stored idempotency keys depend on this text. Throws for an id that is an object but not data.
  */
-export function identityOf(user: unknown): string {
-  const { id, sub } = Object(user);
-  const identity = id ?? sub ?? user ?? "";
-  return typeof identity === "object" ? encodeValue(identity, MAX_CLIENT_DEPTH) : `${identity}`;
+export function identityOf(user: unknown): string | undefined {
+  // Only an object is asked for its fields, because `sub` is also a method of every string.
+  if (!isObject(user)) return textOf(user);
+  const id = user.id ?? user.sub;
+  if (!isObject(id)) return textOf(id);
+  const text = encodeValue(id, MAX_CLIENT_DEPTH);
+  return showsItsData(id) ? text : undefined;
+}
+
+/** The identity to which a user's idempotency keys belong. Throws InvalidOptionError if the user has none. */
+export function keyOwnerOf(user: unknown): string {
+  const identity = identityOf(user);
+  if (identity !== undefined) return identity;
+  // The error must not quote the user, whose fields may be secret.
+  const given = isObject(user) ? "an object without a usable id or sub" : user;
+  const expected =
+    "a non-empty string, a number, or an object with one as its id or sub, because each user has separate idempotency keys";
+  throw new InvalidOptionError("user", given, expected);
+}
+
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null;
+}
+
+/** An empty string and NaN are what a missing id turns into, so they identify no user. */
+function textOf(id: unknown): string | undefined {
+  if (typeof id === "string") return id === "" ? undefined : id;
+  return typeof id === "bigint" || Number.isFinite(id) ? String(id) : undefined;
+}
+
+/** False if it has an object without visible fields. All instances of a class with private fields encode alike. */
+function showsItsData(value: unknown): boolean {
+  if (!isObject(value) || value instanceof Date) return true;
+  const fields = Object.values(value);
+  return fields.length > 0 && fields.every(showsItsData);
 }
 
 /** A short name for `text` that no user with another identity can produce. */

@@ -45,7 +45,8 @@ export interface CallOptions {
   readonly create?: boolean;
   /**
    * Server only: calls as this user. The user becomes `ctx.caller.user`, must pass the kind's `allow`, and has separate
-   * idempotency keys. If the field is present but undefined, `allow` is asked about an anonymous user.
+   * idempotency keys. If the field is present but undefined, `allow` is asked about an anonymous user. With an
+   * `idempotencyKey`, the user must be a string, a number, or an object with an `id` or `sub`.
    */
   readonly user?: unknown;
   readonly oneWay?: false;

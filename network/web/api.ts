@@ -95,7 +95,10 @@ export interface ClientPolicy<User = ClientUser> {
    * it, only kinds that have an `allow` are open.
    */
   allow?(request: ClientRequest<User>): boolean | PromiseLike<boolean>;
-  /** A user's lasting identity, for idempotency keys and resuming. Default: its `id` or `sub`, or else all of it. */
+  /**
+   * A user's lasting identity, for idempotency keys, limits and resuming. Default: the user itself if it is a string or
+   * number, and otherwise its `id` or `sub`. A user without an identity cannot use idempotency keys.
+   */
   identify?(user: User): string | number;
   /**
    * The errors whose message a client sees. "refusals", the default: only those. "actions": also what an action has

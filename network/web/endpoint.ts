@@ -1,9 +1,9 @@
-import { MeshError } from "../../api/actor/errors.ts";
+import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { ClientWelcome } from "../../api/protocol/client-frames.ts";
 import { evictOldest, setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { TransientError } from "../../named/access/error-audience.ts";
-import { scopedTo } from "../../named/users.ts";
+import { identityOf, scopedTo } from "../../named/users.ts";
 import type { Access, Principal } from "./access.ts";
 import type { Credentials } from "./api.ts";
 import { ClientConnection, type ClientTransport, TICK_MS } from "./connection.ts";
@@ -20,8 +20,11 @@ const DISCONNECTED = "the server has disconnected this user";
 /** An identity, or a test of users. */
 type UserTest = string | ((user: unknown) => unknown);
 
-const passes = (test: UserTest, { user, identity }: Principal): boolean =>
-  typeof test === "string" ? identity === test : Boolean(test(user));
+function passes(test: UserTest, { user, identity }: Principal): boolean {
+  if (typeof test !== "string") return Boolean(test(user));
+  // A string may be the user itself, to which `identify` has given another identity.
+  return identity === test || (typeof user !== "object" && identityOf(user) === test);
+}
 
 /** The connections and sessions of one server, over any transport. */
 export class ClientEndpoint {
@@ -108,12 +111,7 @@ export class ClientEndpoint {
   /** See `MeshClients.disconnect`. */
   disconnect(user: unknown, reconnect: boolean): number {
     const { access } = this;
-    const test =
-      typeof user === "function"
-        ? (user as UserTest)
-        : typeof user === "object"
-          ? access.principalOf(user).identity
-          : String(user);
+    const test = this.#testFor(user);
     const sessions = [...this.#sessions.values()].filter((session) => passes(test, session));
     setNewest(
       this.#disconnects,
@@ -130,6 +128,15 @@ export class ClientEndpoint {
       this.#end(session);
     }
     return sessions.length;
+  }
+
+  /** Throws InvalidOptionError for a value that no client can have as its user, so that a logout does not fail silently. */
+  #testFor(user: unknown): UserTest {
+    if (typeof user === "function") return user as UserTest;
+    const identity = typeof user === "object" ? undefined : identityOf(user);
+    if (identity !== undefined) return identity;
+    if (!user) throw new InvalidOptionError("user", user, "a user, its identity, or a function");
+    return this.access.principalOf(user).identity;
   }
 
   #wasDisconnected(principal: Principal): boolean {

@@ -121,7 +121,9 @@ describe("a kind's allow", () => {
     await client.get("board", "a", { idempotencyKey: "k" }).add();
     expect((await mesh.get("board", "a").state()).cards).toBe(2);
     await mesh.get("board", "a").setMembers(["ada"]);
-    for (const user of [bob, undefined]) expect(await codeOf(add(user))).toBe("MESH_FORBIDDEN");
+    expect(await codeOf(add(bob))).toBe("MESH_FORBIDDEN");
+    expect(await codeOf(mesh.get("board", "a", { user: undefined }).add())).toBe("MESH_FORBIDDEN");
+    expect(() => add(undefined)).toThrow(/each user has separate idempotency keys/);
     expect(await codeOf(client.get("board", "a", { user: bob }).add())).toBe("MESH_INVALID_OPTION");
   });
 
