@@ -5,7 +5,7 @@ import type { Call } from "../../api/named/call.ts";
 import type { CallOrigin } from "../../api/named/client-port.ts";
 import type { RequestKey } from "../../api/named/devices.ts";
 import { errorAbout } from "../error-subjects.ts";
-import { identityOf, MAX_RESULT_BYTES, scopedTo, userOf } from "../users.ts";
+import { keyOwnerOf, MAX_RESULT_BYTES, scopedTo, userOf } from "../users.ts";
 import { Verb } from "./protocol.ts";
 
 /** Longest idempotency key, bytes. */
@@ -74,7 +74,7 @@ export function withKey(header: CallHeader | undefined, key: unknown): CallHeade
 export function withUser(header: CallHeader | undefined, user: unknown): CallHeader {
   const fields: HeaderFields = { ...(header && fieldsOf(header)), ...userOf({ user }) };
   if (fields.idempotencyKey === undefined) return fields;
-  const identity = identityOf(user);
+  const identity = keyOwnerOf(user);
   const quota = { owner: scopedTo(identity, ""), maxBytes: MAX_RESULT_BYTES };
   return { ...fields, idempotencyKey: scopedTo(identity, fields.idempotencyKey), quota };
 }
