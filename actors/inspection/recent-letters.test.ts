@@ -25,3 +25,14 @@ test("deleted letters leave their room to others", () => {
   letters.deleteWhere(({ id }) => id > 1);
   expect(filled(15, MAX_LETTER_BYTES / 16, letters).all()).toHaveLength(16);
 });
+
+test.each(["dropped-oldest", "mailbox-full", "expired"])(
+  "a flood of %s letters does not push out one that failed",
+  (reason) => {
+    const letters = new RecentLetters();
+    letters.add({ id: 0, reason: "failed" } as DeadLetter, 100);
+    for (let id = 1; id <= 2000; id++) letters.add({ id, reason } as DeadLetter, 50_000);
+    const ids = letters.all().map(({ id }) => id);
+    expect([ids[0], ids.at(-1), ids.length < 400]).toEqual([0, 2000, true]);
+  },
+);

@@ -1,5 +1,6 @@
 import type { CutDeadLetter } from "../../api/mesh/cut.ts";
 import type { DeadLetter } from "../../api/mesh/dead-letter-api.ts";
+import { isExpendable } from "../../api/mesh/dead-letter-reasons.ts";
 
 /** Non-durable letters kept for listing and replay; older ones are only counted. */
 export const KEPT_LETTERS = 10_000;
@@ -27,10 +28,20 @@ export class RecentLetters {
     this.#kept.push({ letter, bytes, record });
     this.#bytes += bytes;
     if (this.#kept.length <= KEPT_LETTERS * SLACK && this.#bytes <= MAX_LETTER_BYTES) return;
-    let from = 0;
-    while (this.#kept.length - from > KEPT_LETTERS || this.#bytes > MAX_LETTER_BYTES / SLACK)
-      this.#bytes -= this.#kept[from++].bytes;
-    this.#kept.splice(0, from);
+    this.#trim(({ reason }) => isExpendable(reason));
+    this.#trim(() => true);
+  }
+
+  /** Deletes the oldest letters that match, until the others are within the limits. */
+  #trim(matches: (letter: DeadLetter) => boolean): void {
+    let count = this.#kept.length;
+    this.#kept = this.#kept.filter(({ letter, bytes }) => {
+      const isFull = count > KEPT_LETTERS || this.#bytes > MAX_LETTER_BYTES / SLACK;
+      if (!isFull || !matches(letter)) return true;
+      count--;
+      this.#bytes -= bytes;
+      return false;
+    });
   }
 
   get(id: number): DeadLetter | undefined {

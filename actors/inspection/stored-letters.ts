@@ -1,7 +1,8 @@
 import type { CutDeadLetter } from "../../api/mesh/cut.ts";
 import type { DeadLetter } from "../../api/mesh/dead-letter-api.ts";
+import { isExpendable } from "../../api/mesh/dead-letter-reasons.ts";
 
-/** Limits on stored dead letters and on their payload bytes. Beyond either, the oldest is deleted. */
+/** Limits on stored dead letters and on their payload bytes. Beyond either, the oldest is deleted, but dropped and expired ones first. */
 export const MAX_STORED_LETTERS = 100_000;
 export const MAX_STORED_BYTES: number = 64 * 1024 * 1024;
 
@@ -19,6 +20,8 @@ export class StoredLetters {
   readonly #maxLetters: number;
   readonly #maxBytes: number;
   readonly #byId = new Map<number, StoredLetter>();
+  /** The ids of the letters that are deleted first. */
+  readonly #expendable = new Set<number>();
   #bytes = 0;
 
   /** `onEvict` is called for each letter deleted to make space. */
@@ -35,8 +38,10 @@ export class StoredLetters {
   add(stored: StoredLetter): void {
     this.#byId.set(stored.letter.id, stored);
     this.#bytes += bytesOf(stored.record);
+    if (isExpendable(stored.record.reason)) this.#expendable.add(stored.letter.id);
     while (this.#byId.size > this.#maxLetters || this.#bytes > this.#maxBytes) {
-      const [[id, oldest]] = this.#byId;
+      const [id] = this.#expendable.size > 0 ? this.#expendable : this.#byId.keys();
+      const oldest = this.#byId.get(id) as StoredLetter;
       this.delete(id);
       this.#onEvict(oldest.record);
     }
@@ -50,6 +55,7 @@ export class StoredLetters {
     const stored = this.#byId.get(id);
     if (stored === undefined) return;
     this.#byId.delete(id);
+    this.#expendable.delete(id);
     this.#bytes -= bytesOf(stored.record);
   }
 

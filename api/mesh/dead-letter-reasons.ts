@@ -20,3 +20,11 @@ export const DEAD_LETTER_REASONS: readonly DeadLetterReason[] = [
   "uncertain",
   "failed",
 ];
+
+/**
+ * Whether a message was dropped by its mailbox's policy, or has expired. Its sender allowed for that, so at a limit its
+ * letter is deleted before those of messages that failed.
+ */
+export function isExpendable(reason: DeadLetterReason): boolean {
+  return reason === "mailbox-full" || reason === "dropped-oldest" || reason === "expired";
+}
