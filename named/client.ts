@@ -35,6 +35,7 @@ import { copiesMatching } from "./admin/reset-files.ts";
 import { type RunAdminParts, runAdmin } from "./admin/run-admin.ts";
 import { ArgumentSender } from "./arguments/argument-sender.ts";
 import { ArgumentStore } from "./arguments/argument-store.ts";
+import { letterStorage } from "./arguments/letter-storage.ts";
 import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
 import type { FeatureRequest, FeatureStatus } from "./calls/code-features.ts";
 import type { DeliveryRequest } from "./calls/delivery-holds.ts";
@@ -151,6 +152,8 @@ export class NamedClient implements NamedAgents {
     const kinds = (): readonly KindOutline[] => this.kinds;
     const parts: MainParts = { main, store, table, codec, later, newId, fetchResult, kinds };
     this.#argumentStore = new ArgumentStore(parts);
+    const hasDisk = options.disk !== undefined || replication !== undefined;
+    main.deadLetterStore.useStorage(letterStorage(parts, hasDisk));
     const sender = new ArgumentSender({
       thread: main.thread,
       writer: this.#argumentStore,
@@ -203,7 +206,10 @@ export class NamedClient implements NamedAgents {
         (await this.deleteLetters(owners)) + (await this.deleteLettersElsewhere(owners)),
       eraseCopies: async (kind, where) =>
         (await this.eraseCopies(kind, where)) + (await this.eraseCopiesElsewhere(kind, where)),
-      argumentsRemoved: () => this.#argumentStore.settled(),
+      argumentsRemoved: async () => {
+        await this.#argumentStore.settled();
+        await main.deadLetterStore.settled();
+      },
       stopping: this.#stopping.signal,
     });
     this.#disk = options.disk;
@@ -374,6 +380,7 @@ export class NamedClient implements NamedAgents {
     main.dispatcher.cycle();
     await this.#disk?.flushJournal();
     await removeArgumentsOf(store, calls);
+    await main.deadLetterStore.settled();
     return erased + calls.length;
   }
 
@@ -513,14 +520,16 @@ export class NamedClient implements NamedAgents {
 
   /**
    * Call it before {@link beginStop}, after which nothing is sent. Resolves when the calls that wait for the store to take large
-   * arguments have been sent, or after `timeoutMs`; undefined if there are none.
+   * arguments have been sent, and the store has deleted the calls of ended dead letters, or after
+   * `timeoutMs`; undefined if there are none.
    */
   sendHeldCalls(timeoutMs: number): Promise<void> | undefined {
     const sent = this.#argumentSender.close();
-    if (sent === undefined || !(timeoutMs > 0)) return undefined;
+    const deleted = this.#parts.main.deadLetterStore.settled();
+    if ((sent ?? deleted) === undefined || !(timeoutMs > 0)) return undefined;
     return new Promise((resolve) => {
       const cancel = this.#parts.later(Math.min(timeoutMs, MAX_HELD_MS), resolve);
-      void sent.then(() => {
+      void Promise.all([sent, deleted]).then(() => {
         cancel();
         resolve();
       });

@@ -32,7 +32,10 @@ export interface NamedMain {
     ask(target: number, message: unknown, options?: AskOptions): Promise<unknown>;
   };
   readonly listeners: Pick<MeshListeners, "on">;
-  readonly deadLetterStore: Pick<DeadLetterStore, "deleteOf" | "list" | "replay">;
+  readonly deadLetterStore: Pick<
+    DeadLetterStore,
+    "deleteOf" | "isFullFor" | "list" | "replay" | "settled" | "useStorage"
+  >;
   readonly conflicts: {
     readonly quarantine: { erase(isErased: (agent: string) => boolean): Promise<number> };
   };

@@ -1,6 +1,11 @@
 import type { CutDeadLetter, CutMessage } from "../../api/mesh/cut.ts";
-import type { DeadLetter, DeadLetterReason, DeadLetters } from "../../api/mesh/dead-letter-api.ts";
-import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
+import type {
+  DeadLetter,
+  DeadLetterReason,
+  DeadLetters,
+  DiscardFilter,
+} from "../../api/mesh/dead-letter-api.ts";
+import { DEAD_LETTER_REASONS, isExpendable } from "../../api/mesh/dead-letter-reasons.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { refWithTag } from "../../coordination/registry/child-ref.ts";
 import { isInTreePart, withTreeName } from "../../coordination/topology/address.ts";
@@ -8,7 +13,12 @@ import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
 import { childStampAt } from "../messaging/child-stamp.ts";
-import { ABANDONED_LETTER, DEAD_LETTER_CODES, STORED_LETTER } from "../sending/dead-letter-code.ts";
+import {
+  ABANDONED_LETTER,
+  DEAD_LETTER_CODES,
+  ONE_WAY_LETTER,
+  STORED_LETTER,
+} from "../sending/dead-letter-code.ts";
 import type { ConfirmReplay } from "../sending/write-ahead.ts";
 import {
   type AddressView,
@@ -19,9 +29,18 @@ import {
 } from "../thread/addresses.ts";
 import { isOutside } from "../thread/message-id.ts";
 import { HEADER_VERB } from "../thread/names.ts";
+import {
+  CallOffloader,
+  type CallStorage,
+  type OffloadedCall,
+  type OffloaderHost,
+} from "./call-offloader.ts";
+import { letterHeaderOf } from "./call-stub.ts";
+import { checkDiscardFilter } from "./discard-filter.ts";
+import { type FailedCall, FailedCalls } from "./failed-calls.ts";
 import { RecentLetters } from "./recent-letters.ts";
 import { type ReplayFilter, replayAll } from "./replay-all.ts";
-import { StoredLetters } from "./stored-letters.ts";
+import { type StoredLetter, StoredLetters } from "./stored-letters.ts";
 
 /** The number of replayed letter ids that are remembered: as many letters as other nodes list of this one. */
 const REPLAYED = 1000;
@@ -46,8 +65,7 @@ export function isOwner(owners: LetterOwners, target: string): boolean {
 }
 
 /** The parts of the mesh that the dead-letter store uses. */
-export interface DeadLetterHost extends AddressView {
-  nowMs(): number;
+export interface DeadLetterHost extends AddressView, OffloaderHost {
   /** Resends the message; true if it was accepted, which also deletes a stored letter's `record` from disk. */
   resend(
     letter: DeadLetter,
@@ -55,11 +73,20 @@ export interface DeadLetterHost extends AddressView {
     childRef?: number,
     confirm?: ConfirmReplay,
   ): Promise<boolean>;
-  /** The message of a stored letter; throws when it cannot be decoded. */
-  decode(record: CutDeadLetter): unknown;
   /** `store` writes a letter to the journal, and `erase` deletes one. */
   store(record: CutDeadLetter): void;
   erase(record: CutDeadLetter): void;
+  /** Replaces the journal's letter of the same name. False if the journal has no room now. */
+  rewrite(record: CutDeadLetter): boolean;
+  /** Throws MESH_STOPPED once the journal takes no more changes. */
+  checkRunning(): void;
+  /** Resolves when the journal has the changes so far on disk. */
+  flush(): Promise<void>;
+  /** Reports the letter of a named agent that was deleted at a limit, or whose call the store has lost. */
+  onCallEvicted(letter: DeadLetter): void;
+  onCallLost(letter: DeadLetter): void;
+  /** Reports that named agents' letters have reached their limit; called at most once per window. */
+  onFull(): void;
   /** Reports stored letters deleted at the limit; called at most once per window. */
   onEvicted(count: number): void;
   onLetter(letter: DeadLetter): void;
@@ -67,7 +94,8 @@ export interface DeadLetterHost extends AddressView {
   onWindow(counts: Readonly<Partial<Counts>>, windowMs: number): void;
 }
 
-/** Stores undeliverable messages with the reason. It keeps the durable ones and the latest others, and counts all. */
+/** Stores undeliverable messages with the reason. It keeps named agents' failed calls, the durable messages and the
+ * latest others, each under separate limits, and counts all. */
 export class DeadLetterStore implements DeadLetters {
   readonly #host: DeadLetterHost;
   readonly #recent = new RecentLetters();
@@ -75,6 +103,17 @@ export class DeadLetterStore implements DeadLetters {
     this.#host.erase(record);
     this.#evicted++;
   });
+  readonly #calls = new FailedCalls(({ letter, record, storedId }) => {
+    this.#host.erase(record);
+    this.#host.onCallEvicted(letter);
+    this.#evicted++;
+    if (storedId !== undefined) this.#offloader?.release([storedId]);
+  });
+  /** Undefined in a mesh without named agents. */
+  #offloader: CallOffloader | undefined;
+  /** Settles when the latest replay that waits for the store has been resent. Later replays must not overtake it. */
+  #reading: Promise<unknown> | undefined;
+  #fullReportMs = Number.NEGATIVE_INFINITY;
   /** Stored letters deleted at the limit since the last report, and the time of that report, ms. */
   #evicted = 0;
   #evictedReportMs = Number.NEGATIVE_INFINITY;
@@ -94,6 +133,32 @@ export class DeadLetterStore implements DeadLetters {
   constructor(host: DeadLetterHost) {
     this.#host = host;
     this.#windowSinceMs = host.nowMs();
+  }
+
+  /** Lets the calls of named agents' letters move to `storage`. */
+  useStorage(storage: CallStorage): void {
+    const replace = (offloaded: OffloadedCall): boolean => this.#replaceByStub(offloaded);
+    this.#offloader = new CallOffloader(this.#host, this.#calls, storage, replace);
+  }
+
+  #replaceByStub({ call, stub, record }: OffloadedCall): boolean {
+    const { letter } = call;
+    // A replay ends the journal's letter, which a later rewrite would bring back.
+    if (this.#replaying.has(letter.id)) return false;
+    if (letter.durable && !this.#host.rewrite(record)) return false;
+    const shown = { ...letter, message: stub.toSpliced(1, 2), hasLargeArguments: true } as const;
+    this.#calls.set(failedCallOf({ ...call, letter: shown, record }, stub));
+    return true;
+  }
+
+  /** Whether a one-way call to this agent must be refused, because there may be no room for its letter. */
+  isFullFor(agent: string): boolean {
+    return this.#calls.refuses(agent);
+  }
+
+  /** Resolves when the store has deleted the calls of the letters that have ended; undefined if it is not at work. */
+  settled(): Promise<void> | undefined {
+    return this.#offloader?.settled();
   }
 
   /** Handles a DEAD_LETTER frame; see `Outbox` for its fields. */
@@ -117,10 +182,12 @@ export class DeadLetterStore implements DeadLetters {
     const stamp = childStampAt(words, doubles, word);
     if (facts.target >= topology.spawnBase && stamp > 0)
       this.#childRefs.set(letter, refWithTag(topology, facts.target, stamp - 1));
-    if (isStored) {
+    const isOneWay = Frame.hash(words, word) === ONE_WAY_LETTER;
+    if (isStored || (isOneWay && isName(this.#host, letter.target))) {
       const origin = Frame.createdMs(doubles, word);
       const record = { ...facts, origin, payload: readPayload(words, word) };
-      this.#stored.add({ letter, record, isOrphan: false });
+      this.#keep({ letter, record, isOrphan: false }, message);
+      this.#offloader?.proceed();
     } else {
       const isOfFixedAgent = facts.target < topology.agents && !isName(this.#host, letter.target);
       const isKept = isOfFixedAgent && AWAITS_REPAIR.has(facts.reason);
@@ -128,6 +195,32 @@ export class DeadLetterStore implements DeadLetters {
       this.#recent.add(letter, Frame.length(words, word) - FRAME_BYTES, record);
     }
     this.#host.onLetter(letter);
+  }
+
+  #keep(stored: StoredLetter, message: unknown, isRestored = false): void {
+    const { target, reason } = stored.letter;
+    const isFailedCall =
+      isName(this.#host, target) && Array.isArray(message) && !isExpendable(reason);
+    if (!isFailedCall) this.#stored.add(stored);
+    else if (isRestored) this.#calls.restore(failedCallOf(stored, message));
+    else this.#calls.set(failedCallOf(stored, message));
+  }
+
+  /** The letters that have a record. */
+  #allKept(): FailedCall[] {
+    const kept: FailedCall[] = [...this.#stored.all(), ...this.#calls.all()];
+    return kept.sort((a, b) => a.letter.id - b.letter.id);
+  }
+
+  #kept(id: number): FailedCall | undefined {
+    return this.#calls.get(id) ?? this.#stored.get(id);
+  }
+
+  /** Removes a letter that has a record from the list. */
+  #forget(id: number): void {
+    this.#stored.delete(id);
+    this.#calls.delete(id);
+    this.#unlist(id);
   }
 
   /** At a graceful stop: hands the journal the letters that wait for a repair. `nextName` gives each a name in it. */
@@ -142,32 +235,53 @@ export class DeadLetterStore implements DeadLetters {
       // It may be a dead letter because it cannot be decoded. Its bytes are kept.
       const message = attempt(() => this.#host.decode(record));
       const isOrphan = record.target >= this.#host.topology.spawnBase;
-      this.#stored.add({ letter: this.#letterOf(record, message, true), record, isOrphan });
+      this.#keep(
+        { letter: this.#letterOf(record, message, true), record, isOrphan },
+        message,
+        true,
+      );
     }
   }
 
-  /** Deletes the stored letters of these messages. */
+  /** Deletes the stored letters of these messages. Another node has them now, so their calls stay in the store. */
   drop(messages: readonly Pick<CutMessage, "origin" | "sequence">[]): void {
     if (messages.length === 0) return;
     const names = new Set(messages.map(({ origin, sequence }) => `${origin} ${sequence}`));
-    for (const { letter, record } of this.#stored.all()) {
+    for (const { letter, record } of this.#allKept()) {
       if (!names.has(`${record.origin} ${record.sequence}`)) continue;
-      this.#stored.delete(letter.id);
       this.#replaying.delete(letter.id);
       this.#host.erase(record);
-      this.#unlist(letter.id);
+      this.#forget(letter.id);
     }
   }
 
   /** Deletes the letters of calls to these agents, and returns those calls with their headers. */
   deleteOf(owners: LetterOwners): unknown[] {
-    const deleted = new Set(this.#all().filter(({ target }) => isOwner(owners, target)));
+    return this.#delete(this.#all().filter(({ target }) => isOwner(owners, target)));
+  }
+
+  async discard(filter: DiscardFilter): ReturnType<DeadLetters["discard"]> {
+    checkDiscardFilter(filter);
+    this.#host.checkRunning();
+    const matching = this.list({ ...filter, limit: Number.MAX_SAFE_INTEGER }).filter(
+      ({ id, node }) => (filter.id ?? id) === id && (filter.node ?? node) === node,
+    );
+    // Without its letter, a failed run would stay in the store, and `health` would not report it.
+    const chosen = matching.filter(({ id, run }) => run === undefined && !this.#replaying.has(id));
+    const ids = this.#delete(chosen).flatMap((call) => letterHeaderOf(call).storedArguments ?? []);
+    await this.#host.flush();
+    this.#offloader?.release(ids);
+    return { discarded: chosen.length, remaining: matching.length - chosen.length };
+  }
+
+  /** Returns the messages of the deleted letters, with their headers. */
+  #delete(letters: readonly DeadLetter[]): unknown[] {
+    const deleted = new Set(letters);
     this.#recent.deleteWhere((letter) => deleted.has(letter));
-    return Array.from(deleted, (letter) => {
-      this.#unlist(letter.id);
-      const stored = this.#stored.get(letter.id);
+    return letters.map((letter) => {
+      const stored = this.#kept(letter.id);
+      this.#forget(letter.id);
       if (stored === undefined) return this.#wholeCalls.get(letter) ?? letter.message;
-      this.#stored.delete(letter.id);
       this.#host.erase(stored.record);
       return attempt(() => this.#host.decode(stored.record));
     });
@@ -179,7 +293,7 @@ export class DeadLetterStore implements DeadLetters {
 
   /** The stored letters, oldest first, for a cut. */
   records(): readonly CutDeadLetter[] {
-    return this.#stored.all().map(({ record }) => record);
+    return this.#allKept().flatMap(({ letter, record }) => (letter.durable ? record : []));
   }
 
   #letterOf(
@@ -214,7 +328,7 @@ export class DeadLetterStore implements DeadLetters {
 
   /** Oldest first. */
   #all(): readonly DeadLetter[] {
-    const stored = this.#stored.all().map(({ letter }) => letter);
+    const stored = this.#allKept().map(({ letter }) => letter);
     const recent = this.#recent.all();
     return stored.length === 0 ? recent : stored.concat(recent).sort((a, b) => a.id - b.id);
   }
@@ -222,6 +336,11 @@ export class DeadLetterStore implements DeadLetters {
   /** Closes the summary window when it is due; called by main's timer. */
   tick(): void {
     const nowMs = this.#host.nowMs();
+    this.#offloader?.tick();
+    if (this.#calls.isFull && nowMs - this.#fullReportMs >= WINDOW_MS) {
+      this.#host.onFull();
+      this.#fullReportMs = nowMs;
+    }
     if (this.#evicted > 0 && nowMs - this.#evictedReportMs >= WINDOW_MS) {
       this.#host.onEvicted(this.#evicted);
       this.#evicted = 0;
@@ -268,10 +387,12 @@ export class DeadLetterStore implements DeadLetters {
   }
 
   summary(): ReturnType<DeadLetters["summary"]> {
+    const { count, offloadedCount, isFull } = this.#calls;
     return {
       total: { ...this.#total },
       window: { ...this.#window },
       windowMs: this.#host.nowMs() - this.#windowSinceMs,
+      failedCalls: { count, inStore: offloadedCount, isFull },
     };
   }
 
@@ -281,7 +402,7 @@ export class DeadLetterStore implements DeadLetters {
 
   /** Like `replay`, but a stored letter's message waits for `confirm`. False if the letter is dropped meanwhile. */
   async replayIf(id: number, confirm: ConfirmReplay | undefined): Promise<boolean> {
-    const stored = this.#stored.get(id);
+    const stored = this.#kept(id);
     const letter = stored?.letter ?? this.#recent.get(id);
     if (letter === undefined || this.#replaying.has(id)) return false;
     // An undecodable message would be resent as `undefined`, which would lose its bytes.
@@ -289,23 +410,62 @@ export class DeadLetterStore implements DeadLetters {
     if (isUndecodable || stored?.isOrphan) return false;
     this.#replaying.add(id);
     try {
-      // Decoded again: a listener may have changed the message that is listed.
-      const message = stored
-        ? this.#host.decode(stored.record)
-        : (this.#wholeCalls.get(letter) ?? letter.message);
-      const childRef = this.#childRefs.get(letter);
-      const resent = this.#host.resend({ ...letter, message }, stored?.record, childRef, confirm);
-      if (!(await resent) || !this.#replaying.has(id)) return false;
+      if (!(await this.#resendInOrder(letter, stored, confirm)) || !this.#replaying.has(id))
+        return false;
     } finally {
       this.#replaying.delete(id);
     }
-    if (stored !== undefined) this.#stored.delete(id);
-    else this.#recent.deleteWhere((each) => each === letter);
-    this.#unlist(id);
+    if (stored === undefined) this.#recent.deleteWhere((each) => each === letter);
+    this.#forget(id);
+    // The new message has the whole call. Large arguments, in contrast, now belong to that message.
+    if (stored?.offloadedBytes !== undefined) this.#offloader?.release([stored.storedId as string]);
     return true;
+  }
+
+  /** Resends at once, unless this letter or one that was replayed before it waits for the store. */
+  async #resendInOrder(
+    letter: DeadLetter,
+    stored: FailedCall | undefined,
+    confirm: ConfirmReplay | undefined,
+  ): Promise<boolean> {
+    const resend = (message: unknown): Promise<boolean> =>
+      this.#host.resend(
+        { ...letter, message },
+        stored?.record,
+        this.#childRefs.get(letter),
+        confirm,
+      );
+    // Decoded again: a listener may have changed the message that is listed.
+    const inMemory = (): unknown =>
+      stored ? this.#host.decode(stored.record) : (this.#wholeCalls.get(letter) ?? letter.message);
+    const isOffloaded = stored?.offloadedBytes !== undefined;
+    if (!isOffloaded && this.#reading === undefined) return resend(inMemory());
+
+    const read = Promise.all([
+      isOffloaded ? this.#offloader?.read(stored) : inMemory(),
+      this.#reading,
+    ]);
+    // Without the calls, which the chain of waiting replays would otherwise keep in memory.
+    const reading = read.then(() => {});
+    this.#reading = reading;
+    try {
+      const [[message]] = await Promise.all([read, reading]);
+      // Meanwhile `destroy` may have deleted the letter, or another node may have taken it.
+      if (stored !== undefined && this.#kept(letter.id) !== stored) return false;
+      if (!isOffloaded || message !== undefined) return resend(message);
+      this.#host.onCallLost(letter);
+      return false;
+    } finally {
+      if (this.#reading === reading) this.#reading = undefined;
+    }
   }
 
   replayAll(filter: ReplayFilter = {}): ReturnType<DeadLetters["replayAll"]> {
     return replayAll(this, filter);
   }
+}
+
+function failedCallOf(stored: StoredLetter, message: unknown): FailedCall {
+  const { storedArguments, offloadedBytes } = letterHeaderOf(message);
+  return { ...stored, storedId: storedArguments, offloadedBytes };
 }

@@ -65,6 +65,7 @@ export class StoredLetters {
   }
 }
 
-function bytesOf({ payload }: CutDeadLetter): number {
+/** The size of a letter's encoded message, bytes. */
+export function bytesOf({ payload }: CutDeadLetter): number {
   return payload !== undefined && "bytes" in payload ? payload.bytes.length : 0;
 }

@@ -26,6 +26,8 @@ export const DEAD_LETTER_CODES = 32;
 export const STORED_LETTER = 1;
 /** In `hash` of a DEAD_LETTER frame: an ask whose caller was told that it timed out or was aborted. */
 export const ABANDONED_LETTER = 2;
+/** In `hash` of a DEAD_LETTER frame: a one-way call of a mesh without a journal, which main keeps like a stored one. */
+export const ONE_WAY_LETTER = 3;
 
 /** Ends the error of an ask that has become the dead letter `poison`. It is all that crosses threads and nodes. */
 export const POISON_REASON =

@@ -43,8 +43,21 @@ export interface DeadLetter {
   readonly run?: string;
   /** For a signal that its run has not received: the id of that run, which alone a replay of this letter can reach. */
   readonly signalRun?: string;
-  /** Present when the call's arguments are in the store instead of `message`. A replay reads them from there. */
+  /** Present when the call's arguments are in the store instead of `message`, because they are large or the dead letters
+   * are many. A replay reads them from there. */
   readonly hasLargeArguments?: true;
+}
+
+/** Selects the dead letters that match all of its fields. It needs at least one. */
+export interface DiscardFilter {
+  readonly id?: number;
+  readonly reason?: DeadLetterReason;
+  /** An address, `lamp:*` for a kind, or a cluster, group or role of the tree. */
+  readonly target?: string;
+  /** The node that holds the letters. Default: this node for an `id`, and otherwise all. */
+  readonly node?: string;
+  /** Instead of the other fields: selects every letter. */
+  readonly all?: boolean;
 }
 
 export interface DeadLetters {
@@ -59,6 +72,14 @@ export interface DeadLetters {
     readonly total: Readonly<Record<DeadLetterReason, number>>;
     readonly window: Readonly<Record<DeadLetterReason, number>>;
     readonly windowMs: number;
+    /** The letters that named agents' one-way calls, scheduled calls, signals and runs have now. */
+    readonly failedCalls: {
+      readonly count: number;
+      /** Those whose call has moved from memory to the store. */
+      readonly inStore: number;
+      /** A node has reached their limit. It refuses one-way calls to the agents that have such a letter there. */
+      readonly isFull: boolean;
+    };
   };
   /**
    * Resends a dead letter to its target. True if it was accepted, which removes it from the list. For another node's
@@ -83,4 +104,12 @@ export interface DeadLetters {
     readonly node?: string;
     readonly limit?: number;
   }): Promise<{ readonly replayed: number; readonly remaining: number; readonly leftOut?: number }>;
+  /**
+   * Durably deletes the dead letters that match a filter, with their arguments. `remaining` counts those that stay: a
+   * letter that is being replayed, and that of a failed run, which ends with `runs.replay` or `runs.cancel`. Rejects with
+   * InvalidOptionError, MESH_STOPPED, MESH_JOURNAL_DISK or MESH_NODE_SILENT.
+   */
+  discard(
+    filter: DiscardFilter,
+  ): Promise<{ readonly discarded: number; readonly remaining: number }>;
 }

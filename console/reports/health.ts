@@ -33,6 +33,7 @@ import { clockLines } from "./clock-health.ts";
 import { describeDown, describeFailing, failingAgents, unreachableAgents } from "./concerns.ts";
 import { diskLines } from "./disk-health.ts";
 import { failedRunLines } from "./failed-runs.ts";
+import { fullLetterLines } from "./full-letters.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
 import { describeIncompatible, describeOutage } from "./silent-nodes.ts";
 import { statusDocument } from "./status.ts";
@@ -105,6 +106,7 @@ export async function healthOf(
     ...lagLines(mesh.status()),
     ...(activity === undefined ? [] : [...actionLines(activity), ...unreadableLines(activity)]),
     ...(await failedRunLines(mesh).catch(unknownRuns)),
+    ...fullLetterLines(mesh),
     ...modelLines(mesh),
     ...journalLines(mesh.status()),
     ...diskLines(mesh.status()),

@@ -14,20 +14,22 @@ import { agentDamaged, isDamaged, warnOfDamage } from "../stores/damage.ts";
 import { RESERVED_PREFIX, type StoreAccess } from "../stores/store.ts";
 
 const KIND = `${RESERVED_PREFIX}calls.arguments`;
-const PART_BYTES = 512 * 1024;
+/** The size of each part but the last, bytes. */
+export const PART_BYTES: number = 512 * 1024;
 const HOUR_MS = 3_600_000;
 /**
  * On several nodes: the age at which an awaited call's arguments count as left behind by a crash and are deleted, ms.
  */
 const AWAITED_MS = 24 * HOUR_MS;
 /**
- * The age at which a one-way call's arguments are deleted, ms. It is long because the call may be a dead letter
- * awaiting replay.
+ * The age at which a one-way call's arguments are deleted, ms. It is long because the call may still wait. A dead letter
+ * renews their date each day: see `letter-storage.ts`.
  */
-const ONE_WAY_MS = 30 * 24 * HOUR_MS;
+export const ONE_WAY_MS: number = 30 * 24 * HOUR_MS;
 const NAMES_PER_PAGE = 512;
 
-interface Description {
+/** The record that describes stored arguments. */
+export interface Description {
   readonly length: number;
   /** When the arguments were stored, ms since the epoch. */
   readonly storedMs: number;
@@ -56,7 +58,7 @@ export async function readArguments(store: StoreAccess, id: string): Promise<Uin
     const text = "the store no longer has this call's large arguments; make the call again";
     throw new MeshError("MESH_ARGUMENTS_LOST", text);
   };
-  const description = (await recordOf(store, `${KIND}:${id}`)) ?? lost();
+  const description = (await recordOf(store, descriptionName(id))) ?? lost();
   const bytes = new Uint8Array(describedBy(description).length);
   for (let at = 0; at < bytes.length; at += PART_BYTES)
     bytes.set((await recordOf(store, partName(id, at))) ?? lost(), at);
@@ -69,13 +71,13 @@ export async function removeArguments(
   id: string,
   remove: (name: string, record: Uint8Array | undefined) => Promise<unknown>,
 ): Promise<void> {
-  const description = await recordOf(store, `${KIND}:${id}`);
+  const description = await recordOf(store, descriptionName(id));
   if (description === undefined) return;
   for (let at = 0; at < describedBy(description).length; at += PART_BYTES) {
     const [part] = await store.load([partName(id, at)]);
     if (part !== undefined) await remove(part.name, part.record);
   }
-  await remove(`${KIND}:${id}`, description);
+  await remove(descriptionName(id), description);
 }
 
 /** The writer on main, which alone may write records with reserved names. */
@@ -94,7 +96,7 @@ export class ArgumentStore implements ArgumentWriter {
   async put(id: string, bytes: Uint8Array, isOneWay: boolean): Promise<void> {
     const description: Description = { length: bytes.length, storedMs: this.#wallMs(), isOneWay };
     // Write the description first, so that a sweep can find the parts that a crash leaves behind.
-    await this.#swap(`${KIND}:${id}`, undefined, Buffer.from(JSON.stringify(description)));
+    await this.#swap(descriptionName(id), undefined, descriptionRecord(description));
     for (let at = 0; at < bytes.length; at += PART_BYTES)
       await this.#swap(
         partName(id, at),
@@ -175,11 +177,23 @@ export class ArgumentStore implements ArgumentWriter {
   }
 }
 
-function partName(id: string, at: number): string {
+/** The name of the record that describes the arguments with this id. */
+export function descriptionName(id: string): string {
+  return `${KIND}:${id}`;
+}
+
+/** The name of the part that begins at the byte `at`. */
+export function partName(id: string, at: number): string {
   return `${KIND}:${id}.${at / PART_BYTES}`;
 }
 
-function describedBy(record: Uint8Array): Description {
+/** A description as it is stored. */
+export function descriptionRecord(description: Description): Uint8Array {
+  return Buffer.from(JSON.stringify(description));
+}
+
+/** The description in a record. */
+export function describedBy(record: Uint8Array): Description {
   return JSON.parse(Buffer.from(record).toString());
 }
 

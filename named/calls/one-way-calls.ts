@@ -3,6 +3,10 @@ import type { Receipt } from "../../api/actor/receipt.ts";
 import { agentOf, type Call } from "../../api/named/call.ts";
 import type { OneWayOptions } from "../../api/named/handle.ts";
 import type { NamedMain } from "../main.ts";
+import { fieldsOf, headerOf } from "./call-header.ts";
+
+const LETTERS_FULL =
+  "earlier calls to it have failed, and the dead letters are full; replay or discard them";
 
 /** The calls that wait for acceptance under one signal. They share a listener, because there may be thousands. */
 interface Abortable {
@@ -59,6 +63,9 @@ export function oneWaySender(main: NamedMain): SendOneWay {
   /** Resolves when the call is accepted. Rejects with the signal's reason, MESH_STOPPED or MESH_UNDELIVERABLE. */
   return async function send(target, call, { priority = 1, signal }) {
     signal?.throwIfAborted();
+    // An operator's command to a run is how its letter ends.
+    if (main.deadLetterStore.isFullFor(agentOf(call)) && fieldsOf(headerOf(call)).run === undefined)
+      throw new UndeliverableError(agentOf(call), LETTERS_FULL);
     const durable = main.thread.plan.journal !== undefined;
     const receipt = main.tell(target, call, { priority, durable });
     if (signal !== undefined && receipt.status === "waiting") await untilSettled(receipt, signal);

@@ -1,10 +1,13 @@
 import type { DeadLetterHost } from "../../actors/inspection/dead-letters.ts";
+import { MAX_FAILED_CALL_BYTES, MAX_FAILED_CALLS } from "../../actors/inspection/failed-calls.ts";
 import type { Incidents } from "../../actors/inspection/incidents.ts";
-import { MAX_STORED_BYTES, MAX_STORED_LETTERS } from "../../actors/inspection/stored-letters.ts";
+import { bytesOf } from "../../actors/inspection/stored-letters.ts";
 import type { ConfirmReplay } from "../../actors/sending/write-ahead.ts";
 import { coordinatorOfName, isName } from "../../actors/thread/addresses.ts";
 import { HEADER_VERB, MESSAGE_VERB } from "../../actors/thread/names.ts";
 import type { Priority } from "../../api/actor/context.ts";
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import { MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Receipt } from "../../api/actor/receipt.ts";
 import type { CutDeadLetter } from "../../api/mesh/cut.ts";
 import type { DeadLetter } from "../../api/mesh/dead-letter-api.ts";
@@ -19,18 +22,30 @@ export interface DeadLetterHostParts extends Pick<ActorAccess, "tell"> {
   readonly dispatcher: Pick<Dispatcher, "thread" | "view" | "ports" | "journal" | "payloadReader">;
   readonly listeners: MeshListeners;
   readonly incidents: Incidents;
+  isRunning(): boolean;
+  isPaused(): boolean;
 }
+
+const CALL_EVICTED =
+  "the dead letters are far beyond their limit, so the oldest failed call was deleted";
+const CALL_LOST =
+  "the store has lost the call of a dead letter, which cannot be replayed; discard it";
+const STORE_FAILED =
+  "the calls of dead letters could not be moved to the store or deleted there; that is retried";
 
 /** Connects the dead letters to main's outbox, journal, log and listeners. */
 export function deadLetterHost(main: DeadLetterHostParts): DeadLetterHost {
   const { dispatcher } = main;
   const { view } = dispatcher;
+  const raise = (error: string): void =>
+    main.incidents.raise(dispatcher.ports.clock.nowMs(), "dead-letters", "shed", error);
 
   return {
     topology: view.topology,
     names: view.names,
     childNames: view.childNames,
     nowMs: () => dispatcher.ports.clock.nowMs(),
+    isPaused: () => main.isPaused(),
 
     async resend(
       { target: address, message: dead, priority }: DeadLetter,
@@ -72,14 +87,48 @@ export function deadLetterHost(main: DeadLetterHostParts): DeadLetterHost {
       dispatcher.thread.nudge();
     },
 
+    rewrite(record: CutDeadLetter): boolean {
+      // An entry that waited for room could follow the one that ends its letter.
+      if (dispatcher.journal?.hasRoomForDead(bytesOf(record)) === false) return false;
+      this.store(record);
+      return true;
+    },
+
+    checkRunning(): void {
+      if (!main.isRunning()) throw new MeshStoppedError();
+    },
+
+    flush(): Promise<void> {
+      const { journal, thread } = dispatcher;
+      if (journal === undefined) return Promise.resolve();
+      return new Promise((resolve, reject) => {
+        journal.onDisk(resolve, reject);
+        thread.nudge();
+      });
+    },
+
     onLetter: (letter) => main.listeners.emit("deadLetter", letter),
     onWindow: (counts, windowMs) => dispatcher.ports.log.warn({ counts, windowMs }, "dead letters"),
 
-    onEvicted(count: number): void {
-      const limit = `${MAX_STORED_LETTERS} letters or ${MAX_STORED_BYTES / 2 ** 20} MiB`;
-      const error = `the ${count} oldest durable dead letters were deleted: at most ${limit} are stored`;
-      main.incidents.raise(dispatcher.ports.clock.nowMs(), "dead-letters", "shed", error);
+    onCallEvicted: ({ target }) => dispatcher.thread.drops.note(CALL_EVICTED, target),
+    onCallLost: ({ target }) => dispatcher.thread.drops.note(CALL_LOST, target),
+
+    onStoreError(error: unknown): void {
+      if (main.isRunning())
+        dispatcher.ports.log.warn({ error: thrownMessage(error, 500) }, STORE_FAILED);
     },
+
+    onFull(): void {
+      const limit = `${MAX_FAILED_CALLS} failed calls or ${MAX_FAILED_CALL_BYTES / 2 ** 20} MiB in memory`;
+      raise(
+        `the dead letters are full (${limit}): their agents refuse one-way calls until you replay or discard some`,
+      );
+    },
+
+    onEvicted: (count) =>
+      raise(
+        `the ${count} oldest durable dead letters were deleted at their limit; replay or discard the others`,
+      ),
   };
 }
 

@@ -194,7 +194,14 @@ export class MainServices {
     const tell: ActorAccess["tell"] = (target, message, options) =>
       this.tell(target, message, options);
     this.deadLetterStore = new DeadLetterStore(
-      deadLetterHost({ dispatcher, listeners, incidents, tell }),
+      deadLetterHost({
+        dispatcher,
+        listeners,
+        incidents,
+        tell,
+        isRunning,
+        isPaused: () => this.halted || this.freezer.isPaused,
+      }),
     );
     if (!isShared) this.deadLetterStore.restore(from?.deadLetters ?? [], false);
     this.statusReader = new StatusReader(thread, workers, this.#peers);

@@ -117,7 +117,11 @@ const OF_SERVICES: {
   threats: { lift: [1, { by: "string", reason: "string" }] },
   scale: { add: [1, GROW], admit: [0, GROW], remove: [1, { ...SCALE, drainMs: true }] },
   tasks: { reassign: [1, { timeoutMs: "number" }] },
-  deadLetters: { list: [0, LETTERS, "sync"], replayAll: [0, { ...LETTERS, node: "string" }] },
+  deadLetters: {
+    list: [0, LETTERS, "sync"],
+    replayAll: [0, { ...LETTERS, node: "string" }],
+    discard: [0, { id: "number", reason: true, target: "string", node: "string", all: "boolean" }],
+  },
   route: {
     avoid: [1, { capability: "string", reason: "string" }, "sync"],
     allow: [1, { capability: "string" }, "sync"],

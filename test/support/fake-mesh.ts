@@ -486,7 +486,12 @@ export class FakeMesh {
         this.letters
           .filter((letter) => reason === undefined || letter.reason === reason)
           .slice(0, limit),
-      summary: () => ({ total: counts, window: counts, windowMs: 60_000 }),
+      summary: () => ({
+        total: counts,
+        window: counts,
+        windowMs: 60_000,
+        failedCalls: { count: 0, inStore: 0, isFull: false },
+      }),
       replay: async (id) => {
         this.calls.push(`replay ${id}`);
         if (id === 2) throw new UndeliverableError("sector-1", "stopped");

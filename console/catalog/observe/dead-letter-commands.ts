@@ -1,4 +1,4 @@
-/** `dead-letters`: lists, counts and replays undeliverable messages. */
+/** `dead-letters`: lists, counts, replays and discards undeliverable messages. */
 
 import type { DeadLetter, DeadLetters } from "../../../api/mesh/dead-letter-api.ts";
 import { DEAD_LETTER_REASONS } from "../../../api/mesh/dead-letter-reasons.ts";
@@ -27,29 +27,37 @@ import type { Style } from "../../terminal/style.ts";
 import { tableOf } from "../../terminal/table.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
 
-const ACTIONS = ["list", "summary", "replay"] as const;
+const ACTIONS = ["list", "summary", "replay", "discard"] as const;
 
 type Outcome =
   | ({ readonly letters: readonly DeadLetter[] } & Silence)
   | ({ readonly summary: ReturnType<DeadLetters["summary"]> } & Silence)
   | { readonly replayed: number; readonly accepted: boolean }
-  | { readonly counts: Awaited<ReturnType<DeadLetters["replayAll"]>> };
+  | { readonly counts: Awaited<ReturnType<DeadLetters["replayAll"]>> }
+  | Awaited<ReturnType<DeadLetters["discard"]>>;
 
-/** `dead-letters [list|summary|replay [ID]]`. */
+/** `dead-letters [list|summary|replay [ID]|discard [ID]]`. */
 export const deadLettersCommand: MeshCommand = meshCommand({
   name: "dead-letters",
-  help: "List, count or replay messages that could not be delivered.",
+  help: "List, count, replay or discard messages that could not be delivered.",
   details:
     "Without an id, replay resends the dead letters that match --reason, --target and --node, or --all of them, " +
     "oldest first. Without --reason, it leaves out calls whose caller was told that they timed out or were aborted. " +
+    "discard selects in the same way, and deletes permanently. It leaves a failed run's letter: use runs cancel. " +
     "Exit code 1 if any other remains. List them first with the same filter.",
   parameters: {
-    action: choiceArgument(ACTIONS, "list (default), summary, or replay with an id or a filter"),
-    id: argument(wholeNumber(0, Number.MAX_SAFE_INTEGER).optional(), "the dead letter to replay"),
+    action: choiceArgument(
+      ACTIONS,
+      "list (default), summary, or replay or discard with an id or a filter",
+    ),
+    id: argument(
+      wholeNumber(0, Number.MAX_SAFE_INTEGER).optional(),
+      "the dead letter to replay or discard",
+    ),
     node: textOption(
       "name",
       "the name of a node",
-      "node that holds the dead letters to replay (default: this node for an id, else all)",
+      "node that holds the dead letters to replay or discard (default: this node for an id, else all)",
     ),
     reason: choiceOption(
       "reason",
@@ -60,7 +68,7 @@ export const deadLettersCommand: MeshCommand = meshCommand({
       "an address",
       "filter by target: an address, a name of the tree, or a kind such as lamp:*",
     ),
-    all: flagOption("replay every dead letter"),
+    all: flagOption("replay or discard every dead letter"),
     limit: countOption(
       1,
       1_000_000,
@@ -72,23 +80,29 @@ export const deadLettersCommand: MeshCommand = meshCommand({
     "dead-letters summary",
     "dead-letters replay 17",
     "dead-letters replay --target 'lamp:*' --reason refused",
+    "dead-letters discard --target lamp:porch",
   ],
-  changes: ({ action }) => action === "replay",
+  changes: ({ action }) => action === "replay" || action === "discard",
+  destroys: ({ action }) => action === "discard",
   touches: () => null,
   find: ({ deadLetters }, { id, node }) => id !== undefined && checkKnown(deadLetters, id, node),
-  check: ({ action, id, all = false, reason, target, node }, refuse) => {
+  check: ({ action, id, all = false, reason, target, node, limit }, refuse) => {
     const isChosen = (id ?? reason ?? target ?? node) !== undefined;
-    if (action === "replay" && !isChosen && !all)
-      refuse("replay needs an <id>, a filter such as --target, or --all", "id");
-    if (all && (action !== "replay" || isChosen))
-      refuse("--all applies only to replay, without an <id> or a filter", "all");
-    if (action !== "replay" && id !== undefined) refuse("an <id> applies only to replay", "id");
+    const selects = action === "replay" || action === "discard";
+    if (selects && !isChosen && !all)
+      refuse(`${action} needs an <id>, a filter such as --target, or --all`, "id");
+    if (all && (!selects || isChosen))
+      refuse("--all applies only to replay and discard, without an <id> or a filter", "all");
+    if (!selects && id !== undefined) refuse("an <id> applies only to replay and discard", "id");
+    if (action === "discard" && limit !== undefined)
+      refuse("--limit does not apply to discard", "limit");
   },
-  run: async ({ mesh }, { action, id, node, reason, target, limit }): Promise<Outcome> => {
-    if (id !== undefined) {
-      checkKnown(mesh.deadLetters, id, node);
+  run: async ({ mesh }, { action, id, node, reason, target, limit, all }): Promise<Outcome> => {
+    if (id !== undefined) checkKnown(mesh.deadLetters, id, node);
+    if (action === "discard")
+      return mesh.deadLetters.discard(defined({ id, node, reason, target, all }));
+    if (id !== undefined)
       return { replayed: id, accepted: await mesh.deadLetters.replay(id, node) };
-    }
     const filter = defined({ reason, target, limit });
     if (action === "replay")
       return { counts: await mesh.deadLetters.replayAll({ ...filter, ...(node && { node }) }) };
@@ -97,12 +111,16 @@ export const deadLettersCommand: MeshCommand = meshCommand({
     return { ...silence, letters: mesh.deadLetters.list({ limit: 50, ...filter }) };
   },
   render: renderOutcome,
-  failed: (outcome) =>
-    "counts" in outcome ? outcome.counts.remaining > 0 : "accepted" in outcome && !outcome.accepted,
-  changed: (outcome) =>
-    "counts" in outcome
-      ? outcome.counts.replayed > 0
-      : !("accepted" in outcome) || outcome.accepted,
+  failed: (outcome) => {
+    if ("discarded" in outcome) return outcome.remaining > 0;
+    if ("counts" in outcome) return outcome.counts.remaining > 0;
+    return "accepted" in outcome && !outcome.accepted;
+  },
+  changed: (outcome) => {
+    if ("discarded" in outcome) return outcome.discarded > 0;
+    if ("counts" in outcome) return outcome.counts.replayed > 0;
+    return !("accepted" in outcome) || outcome.accepted;
+  },
 });
 
 function checkKnown(letters: DeadLetters, id: number, node: string | undefined): void {
@@ -127,13 +145,21 @@ function renderOutcome(outcome: Outcome, style: Style): string {
       RUN: letters.some((letter) => runOf(letter) !== "–") && runOf,
       MESSAGE: ({ message, hasLargeArguments }) => {
         const text = message === undefined ? "–" : escapeControls(briefly(message));
-        return hasLargeArguments ? `${text} with large arguments` : text;
+        return hasLargeArguments ? `${text} with arguments in the store` : text;
       },
     });
     return renderSilence(page, outcome, style);
   }
   if ("summary" in outcome)
     return renderSilence(renderSummary(outcome.summary, style), outcome, style);
+  if ("discarded" in outcome)
+    return present([
+      `${formatCount(outcome.discarded, "dead letter")} discarded`,
+      outcome.remaining > 0 &&
+        style.red(
+          `${formatNumber(outcome.remaining)} kept: each is being replayed, or is a failed run, which runs cancel ends`,
+        ),
+    ]).join("; ");
   if ("counts" in outcome) {
     const { replayed, remaining, leftOut } = outcome.counts;
     return present([
@@ -156,10 +182,13 @@ function runOf({ run, signalRun }: DeadLetter): string {
 }
 
 function renderSummary(summary: ReturnType<DeadLetters["summary"]>, style: Style): string {
-  const { total, window, windowMs } = summary;
-  return tableOf(DEAD_LETTER_REASONS, "", style, {
+  const { total, window, windowMs, failedCalls } = summary;
+  const table = tableOf(DEAD_LETTER_REASONS, "", style, {
     REASON: (reason) => reason,
     "SINCE START": { right: (reason) => formatNumber(total[reason] ?? 0) },
     [`LAST ${formatDuration(windowMs)}`]: { right: (reason) => formatNumber(window[reason] ?? 0) },
   });
+  const { count, inStore } = failedCalls;
+  if (count === 0) return table;
+  return `${table}\n${formatCount(count, "failed call")} of named agents kept, ${formatNumber(inStore)} of them in the store`;
 }

@@ -9,6 +9,7 @@ import type { AskOptions, TellOptions } from "../../../api/actor/context.ts";
 import type { ReceiptStatus } from "../../../api/actor/receipt.ts";
 import type { RefusalReason } from "../../../api/actor/refusal.ts";
 import type { Answer } from "../../../api/actor/result.ts";
+import type { DeadLetters, DiscardFilter } from "../../../api/mesh/dead-letter-api.ts";
 import type { AgentListFilter, ListedAgent } from "../../../api/mesh/inspection-api.ts";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { OperationProgress, ResumeOptions } from "../../../api/mesh/operation-api.ts";
@@ -61,6 +62,7 @@ export interface Calls {
   replay(id: number): boolean;
   /** One page of the node's letters that match, by rising id. */
   "letters.match"(filter: LetterFilter, afterId: number): MatchedLetter[];
+  "letters.discard"(filter: DiscardFilter): Awaited<ReturnType<DeadLetters["discard"]>>;
   "letters.delete"(owners: LetterOwners): number;
   "resets.erase"(kind: string, where: object): number;
   kill: Mesh["kill"];

@@ -1,4 +1,5 @@
 import type { DeadLetterStore } from "../../../actors/inspection/dead-letters.ts";
+import { checkDiscardFilter } from "../../../actors/inspection/discard-filter.ts";
 import {
   type LetterFilter,
   type LetterRef,
@@ -29,6 +30,7 @@ export function distributedDeadLetters(
   const offsetMs = (): number => gossip.wallOffsetMs;
   nodes.handle({
     replay: replayOwn,
+    "letters.discard": (filter) => local.discard(filter),
     "letters.match": (filter, afterId) =>
       local
         .list({ ...filter, limit: Number.MAX_SAFE_INTEGER })
@@ -93,7 +95,13 @@ export function distributedDeadLetters(
           own[span],
           others.map((each) => each[span]),
         );
-      return { total: sum("total"), window: sum("window"), windowMs: own.windowMs };
+      const calls = [own, ...others].map(({ failedCalls }) => failedCalls);
+      const failedCalls = {
+        count: calls.reduce((all, { count }) => all + count, 0),
+        inStore: calls.reduce((all, { inStore }) => all + inStore, 0),
+        isFull: calls.some(({ isFull }) => isFull),
+      };
+      return { total: sum("total"), window: sum("window"), windowMs: own.windowMs, failedCalls };
     },
     replay: (id, node) => nodes.askOwner(node, "replay", [id]),
     replayAll(filter = {}) {
@@ -103,6 +111,20 @@ export function distributedDeadLetters(
       const replay: DeadLetters["replay"] = async (id, node) =>
         !isLost(node) && letters.replay(id, node);
       return replayAll({ list: (wanted) => matchAll(wanted, filter.node), replay }, filter);
+    },
+    async discard(given) {
+      checkDiscardFilter(given);
+      const { node, ...rest } = given;
+      const filter = (rest.id ?? rest.reason ?? rest.target) === undefined ? { all: true } : rest;
+      const isOneNode = node !== undefined || rest.id !== undefined;
+      const asked = isOneNode ? [node] : [nodes.name, ...nodes.others];
+      const counts = await Promise.all(
+        asked.map((each) => nodes.askOwner(each, "letters.discard", [filter])),
+      );
+      return {
+        discarded: counts.reduce((all, { discarded }) => all + discarded, 0),
+        remaining: counts.reduce((all, { remaining }) => all + remaining, 0),
+      };
     },
   };
   return letters;
