@@ -1,6 +1,7 @@
 // Dead letters whose calls have moved to the store, in real processes: a kill, a stop, a backup, and no data directory.
-import { rmSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { restoreBackup } from "../../dist/console/cli/data/restore.js";
 import { readCut } from "../../dist/index.js";
@@ -91,3 +92,22 @@ test("a mesh without a data directory keeps them too", async () => {
   rmSync(outage);
   await expectAllReplayed(mesh);
 }, 120_000);
+
+test("the stored format opens", async () => {
+  const fixture = new URL("../fixtures/offloaded-letters/", import.meta.url);
+  const dataDir = temporaryDirectory();
+  cpSync(new URL("data", fixture), dataDir, { recursive: true });
+  for (const name of readdirSync(join(dataDir, "journal"))) {
+    const path = join(dataDir, "journal", name);
+    writeFileSync(path.replace(/\.gz$/, ""), gunzipSync(readFileSync(path)));
+    rmSync(path);
+  }
+  rmSync(beginOutage());
+  await using mesh = await start({ kinds: new URL("kinds.mjs", fixture), dataDir });
+  expect(failedCalls(mesh)).toEqual({ count: 2, inStore: 2, isFull: false });
+  await mesh.deadLetters.replayAll();
+  expect(await mesh.get("archive", "a").filed()).toEqual([
+    [1, 1000],
+    [2, 2000],
+  ]);
+});
