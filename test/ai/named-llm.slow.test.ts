@@ -207,16 +207,17 @@ describe("cancellation", () => {
 });
 
 test("an action whose worker dies during a model call runs again, and commits once", async () => {
-  // The run replays the first answer and its tool, so only the request that was cut off is repeated.
-  const replies = [call("note"), { text: "lost", delayMs: MINUTE_MS }, "done"];
-  const script = () => replies.shift() ?? "asked too often";
+  const answers = [{ text: "lost", delayMs: MINUTE_MS }, { text: "done" }];
+  // Like a real model, it asks for the tool only while the conversation lacks the tool's result.
+  const script = (request: ScriptedRequest) =>
+    toolTexts(request).length === 0 ? call("note") : answers.splice(0, 1)[0];
   const { mesh, agent } = await meshOf({ script }, async (ctx) => {
     const note = { run: () => ctx.state.notes.push("tea") };
     return (await ctx.llm.complete({ prompt: "go", tools: { note } })).text;
   });
   const text = agent.run();
-  while (replies.length > 1) await mesh.advance(10);
   await mesh.advance(1000);
+  expect(answers).toHaveLength(1);
   await mesh.crashWorker("agent:a");
   expect(await text).toBe("done");
   await mesh.advance(2 * MINUTE_MS);
