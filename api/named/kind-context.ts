@@ -140,7 +140,8 @@ export interface Schedule<Name = string> {
    */
   after(delayMs: number, action: Name, ...args: unknown[]): number;
   /**
-   * Like `after`, but runs the action when the wall clock reaches `time`: a Date, or ms since the epoch.
+   * Like `after`, but runs the action when the wall clock reaches `time`: a Date, or ms since the epoch. Throws
+   * MESH_INVALID_OPTION for a date in 1970, as seconds give.
    *
    * @example
    * ctx.schedule.at(new Date("2030-01-01T09:00:00Z"), "remind");

@@ -139,22 +139,12 @@ export function journaledOf(
   };
 }
 
-const YEAR_MS = 365 * 86_400_000;
-
 /** The error for an attempt that could reach no agent in time. It says how long the quorum would need. */
 export function noAgentInTime(
-  { agents, plan }: Attempt,
+  { agents }: Attempt,
   { arrivalMs, closeMs, deadlineMs, createdMs }: GatherPlan,
   needMs: number,
 ): MeshError {
-  const { at } = plan;
-  const dateMs =
-    at.kind === "time" ? Math.round(at.atMs + (at.wallOffsetMs ?? Number.NaN)) : Number.NaN;
-  if (dateMs >= 0 && dateMs < YEAR_MS)
-    return new MeshError(
-      "MESH_NOBODY_IN_TIME",
-      `at: ${dateMs} is a date in 1970, because a number counts ms since the epoch; for a delay, write "in ${dateMs}ms"`,
-    );
   const limit = closeMs < arrivalMs ? "timeoutMs" : "ttlMs";
   const leadMs = Math.ceil(arrivalMs - createdMs);
   const why =

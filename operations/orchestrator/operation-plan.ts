@@ -3,6 +3,7 @@ import type {
   OperationFacts,
   OperationRequestFacts,
 } from "../../actors/sending/shared-payloads.ts";
+import { checkDateUnit } from "../../api/actor/date-check.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { type RoutingStrategy, VERBS, type Verb } from "../../api/actor/message.ts";
 import type { CutGather } from "../../api/mesh/cut.ts";
@@ -254,6 +255,8 @@ export function factsOf(
 
 /** Parses `at`, or throws InvalidOptionError. */
 export function readAt(at: ArrivalTime, nowMs: number, wallOffsetMs: number): Arrival {
+  if (typeof at === "number" || at instanceof Date)
+    checkDateUnit("at", Number(at), nowMs + wallOffsetMs);
   try {
     return readArrivalTime(at, nowMs, wallOffsetMs);
   } catch (error) {

@@ -23,8 +23,6 @@ import { isList, type Selection, type Selector } from "./selection.ts";
 export const MAX_ID_LENGTH = 128;
 /** Commands take an id as one word, and terminals print it. */
 const ID = /^[^\s\p{C}]+$/u;
-/** An earlier date is a delay that was given as a number, which has its own error, ms since the epoch. */
-const MIN_DATE_MS = 365 * 86_400_000;
 /** Hexadecimal digits that are kept of a selection's hash. */
 const SELECTION_DIGITS = 16;
 
@@ -127,7 +125,7 @@ export function checkJoin(
  */
 export function checkDateIsAhead({ request }: Asked, nowMs: number): void {
   const { id, dateMs = Number.POSITIVE_INFINITY } = request ?? {};
-  if (id === undefined || dateMs > nowMs || dateMs < MIN_DATE_MS) return;
+  if (id === undefined || dateMs > nowMs) return;
   throw new MeshError(
     "MESH_NOBODY_IN_TIME",
     `at: ${new Date(dateMs).toISOString()} has passed, and no operation ${id} waits or runs; it may have run already, so issue only events that lie ahead`,
