@@ -1,4 +1,5 @@
 import { checkDuration, MAX_DELAY_MS } from "../../actors/cell/cell-timers.ts";
+import { checkDateUnit } from "../../api/actor/date-check.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import type { Transaction } from "../transaction.ts";
@@ -20,6 +21,7 @@ export function delayOf(time: number | Date, nowMs: number): number {
       time,
       "a delay in ms; for a date, pass new Date(ms)",
     );
+  if (time instanceof Date) checkDateUnit("sleep: time", time.getTime(), nowMs, "pass a number");
   const givenMs = time instanceof Date ? time.getTime() - nowMs : time;
   return checkDuration("delayMs", Number.isFinite(givenMs) && givenMs < 0 ? 0 : givenMs, 0);
 }
