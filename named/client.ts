@@ -28,8 +28,10 @@ import { retentionDateMs } from "../platform/dates.ts";
 import { trackImport } from "../platform/lazy-imports.ts";
 import { withinMs } from "../platform/promises.ts";
 import { afterMicrotasks } from "../platform/scheduler.ts";
-import { checkStoredKinds, warnOfOrphans } from "./admin/orphans.ts";
+import { FieldCheck, isFieldRequest } from "./admin/field-check.ts";
+import { warnOfOrphans } from "./admin/orphans.ts";
 import { agentRanking } from "./admin/ranking.ts";
+import { checkRemovedKinds } from "./admin/removed-kinds.ts";
 import { ResetCopies } from "./admin/reset-copies.ts";
 import { copiesMatching } from "./admin/reset-files.ts";
 import { type RunAdminParts, runAdmin } from "./admin/run-admin.ts";
@@ -127,6 +129,7 @@ export class NamedClient implements NamedAgents {
   deadLetters: RunAdminParts["deadLetters"] = () => this.#parts.main.deadLetterStore;
   readonly #disk: NamedClientOptions["disk"];
   readonly #lists: ListHub;
+  readonly #fieldCheck: FieldCheck;
   readonly #localWatches: LocalWatches;
   readonly #argumentStore: ArgumentStore;
   readonly #argumentSender: ArgumentSender;
@@ -165,6 +168,7 @@ export class NamedClient implements NamedAgents {
     this.store = store;
     this.selections = new KindSelections(parts, options.enrolments);
     this.#parts = parts;
+    this.#fieldCheck = new FieldCheck(parts);
     const run = withLargeArguments(parts, sender, groupRunner(parts, this.selections));
     this.#replication = replication;
     const confirmed = replication === undefined ? run : confirmedGroupCalls(replication, run);
@@ -322,6 +326,7 @@ export class NamedClient implements NamedAgents {
 
   /** Carries out a worker's request to main, such as `ctx.all`, `ctx.delegate` or the delivery of events. */
   async serve(request: ClientRequest): Promise<unknown> {
+    if (isFieldRequest(request)) return this.#fieldCheck.serve(request);
     if (request.type === "missing feature") return this.#onFeature(request);
     if (request.type === "group") return this.#serveGroup(request);
     if (request.type === "fetch result")
@@ -425,9 +430,13 @@ export class NamedClient implements NamedAgents {
     return (await reply.catch(() => {})) ?? {};
   }
 
-  /** Rejects with MESH_KINDS_MODULE if the module lacks a kind that has stored agents, and that no other node serves. */
-  checkKinds(isServedElsewhere: (kind: string) => boolean = () => false): Promise<void> {
-    return checkStoredKinds(this.#parts, isServedElsewhere);
+  /**
+   * Rejects with MESH_KINDS_MODULE if the module lacks a kind that is in use and that no other node serves, or may have
+   * renamed a field or table.
+   */
+  async checkKinds(isServedElsewhere: (kind: string) => boolean = () => false): Promise<void> {
+    await checkRemovedKinds(this.#parts, { flush: () => this.flush(), isServedElsewhere });
+    await this.#fieldCheck.run();
   }
 
   /** Logs scheduled actions that the kinds no longer have, and deletes expired arguments and copies. Call it once the mesh runs. Never rejects. */

@@ -84,6 +84,7 @@ export class NamedHost implements NamedRouter {
       if (view.placement[coordinatorOf(topology, sector)] === view.thread)
         directory.open(sector, true);
     directory.readdress(view.custody.survey(thread.counters.committed).messages);
+    this.#parts.renameGuard.start();
     this.#begin(Array.from(directory.sectors, ({ sector }) => sector));
   }
 

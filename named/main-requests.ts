@@ -1,4 +1,5 @@
 /** What a worker asks of the main thread. */
+import type { FieldRequest } from "./admin/field-check.ts";
 import type { RaisedTiers } from "./admission/call-tiers.ts";
 import type { ArgumentRequest } from "./arguments/argument-store.ts";
 import type { FeatureRequest } from "./calls/code-features.ts";
@@ -21,6 +22,7 @@ export type ClientRequest =
   | EventRequest
   | FeatureRequest
   | FetchRequest
+  | FieldRequest
   | RaisedTiers;
 
 /** Any request from a worker to main. */

@@ -22,6 +22,7 @@ import { LoadHooks } from "./loading/load-hooks.ts";
 import { Loader } from "./loading/loader.ts";
 import { MemoryBudget } from "./loading/memory-budget.ts";
 import { Profiles } from "./loading/profiles.ts";
+import { RenameGuard } from "./loading/rename-guard.ts";
 import { Unloader } from "./loading/unloader.ts";
 import type { MainRequest } from "./main-requests.ts";
 import { type MistakeListener, Mistakes } from "./mistakes.ts";
@@ -96,6 +97,7 @@ export interface WorkerComponents extends WorkerParts, RunnerParts {
   readonly interrupts: Interrupts;
   readonly suspensions: Suspensions;
   readonly codeScan: CodeScan;
+  readonly renameGuard: RenameGuard;
   readonly blockedCalls: BlockedCalls;
 }
 
@@ -169,7 +171,8 @@ export function buildComponents(
   };
   const loadHooks = new LoadHooks(base);
   const mistakes = new Mistakes(ports.log, onMistake);
-  const loader = new Loader(base, profiles, memory, loads);
+  const renameGuard = new RenameGuard(base, options.callMain !== undefined);
+  const loader = new Loader({ ...base, renameGuard }, profiles, memory, loads);
   const wakeups = new Wakeups(base);
   const contentsOf = storedContents(base);
   const onSaved = (saved: readonly Activation[]): void => unloader.onSaved(saved);
@@ -277,6 +280,7 @@ export function buildComponents(
     earlyCalls,
     blockedCalls,
     signals,
+    renameGuard,
     codeScan: new CodeScan(runParts),
   };
 }

@@ -1,13 +1,11 @@
-/** Finds stored agents and scheduled calls whose kind or action is no longer in the code, at a start. */
+/** Finds scheduled calls whose action is no longer in the code, at a start. */
 import { thrownMessage } from "../../api/actor/error-details.ts";
-import { MeshError } from "../../api/actor/errors.ts";
 import { kindOfName } from "../../api/named/name.ts";
-import { namedRowsOf } from "../../coordination/topology/topology.ts";
 import { completed } from "../loading/whole-record.ts";
 import type { MainParts } from "../main.ts";
 import { readSchedule } from "../schedules/schedule-rows.ts";
 import { NO_SCHEDULE, type ScheduleTable } from "../schedules/schedule-table.ts";
-import { type DueAgent, RESERVED_PREFIX } from "../stores/store.ts";
+import type { DueAgent } from "../stores/store.ts";
 
 /** Maximum number of agents whose schedules are checked. The agents that are due first are checked first. */
 const MAX_SCHEDULES = 10_000;
@@ -28,40 +26,6 @@ export async function warnOfOrphans(parts: MainParts): Promise<void> {
         { error: thrownMessage(error, 500) },
         "the stored agents could not be compared with the kinds",
       );
-  }
-}
-
-/**
- * Rejects with MESH_KINDS_MODULE if agents of a kind are stored that the module does not export, unless `isServedElsewhere`.
- */
-export async function checkStoredKinds(
-  { main, store, table, kinds }: MainParts,
-  isServedElsewhere: (kind: string) => boolean,
-): Promise<void> {
-  const { plan, view } = main.thread;
-  // After a crash, some agents are in the journal but not yet in the store. Those were restored into registry rows.
-  const counts = new Map<string, number>();
-  for (let sector = 0; plan.journal?.restored && sector < view.topology.sectors; sector++) {
-    const { from, to } = namedRowsOf(view.topology, sector);
-    for (let row = from; row < to; row++) {
-      const name = table.kindOf(row) < 0 ? table.nameOf(row) : undefined;
-      if (name !== undefined) counts.set(kindOfName(name), (counts.get(kindOfName(name)) ?? 0) + 1);
-    }
-  }
-  for (const [kind, stored] of Object.entries(await store.counts()))
-    counts.set(kind, Math.max(stored, counts.get(kind) ?? 0));
-  for (const [kind, count] of counts) {
-    const isKnown = kind.startsWith(RESERVED_PREFIX) || kinds().some(({ name }) => name === kind);
-    if (isKnown || count === 0 || isServedElsewhere(kind)) continue;
-    const first = plan.hasNodes
-      ? `Export ${kind} again next to the new kinds, and start the mesh. `
-      : "";
-    throw new MeshError(
-      "MESH_KINDS_MODULE",
-      `kinds: the store has agents of the kind ${kind} (${count}), but the module does not export it. ${first}` +
-        `To rename the kind, run: mesh-30k export ${kind} --to FILE; mesh-30k import FILE --as NEW; mesh-30k destroy ${kind}. ` +
-        `To drop it, run only: mesh-30k destroy ${kind}. If a crash has followed that, start once with the kind exported`,
-    );
   }
 }
 

@@ -47,6 +47,11 @@ export function sharedFields(kind: KindEntry, first: unknown): readonly FirstFie
   return fields;
 }
 
+/** The {@link FirstField.path} of a field. `prefix` is empty, or the path of its object and a dot. */
+export function pathOf(prefix: string, name: string): string {
+  return prefix + name.replace(/[\\.#]/g, "\\$&");
+}
+
 function namesIn(value: unknown): readonly string[] {
   return isPlainObject(value)
     ? Object.keys(value).filter((name) => value[name] !== undefined)
@@ -55,7 +60,7 @@ function namesIn(value: unknown): readonly string[] {
 
 function fieldsIn(value: unknown, prefix: string): readonly FirstField[] {
   return namesIn(value).map((name) => {
-    const path = prefix + name.replace(/[\\.#]/g, "\\$&");
+    const path = pathOf(prefix, name);
     return { name, path, fields: fieldsIn((value as Values)[name], `${path}.`) };
   });
 }

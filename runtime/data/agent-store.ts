@@ -3,6 +3,7 @@ import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
+import { DECLARED_KIND, forgetDeclared } from "../../named/state/declared-fields.ts";
 import { restoreDump } from "../../named/stores/dump.ts";
 import { openSqliteStore } from "../../named/stores/sqlite-store.ts";
 import type { AgentStore } from "../../named/stores/store.ts";
@@ -99,12 +100,13 @@ export function isOfNodes(dataDir: string): boolean {
 async function withAgentsOf(from: MeshOptions["from"], store: AgentStore): Promise<AgentStore> {
   if (from === undefined) return store;
   try {
-    if (Object.keys(await store.counts()).length > 0)
+    if (Object.keys(await store.counts()).some((kind) => kind !== DECLARED_KIND))
       throw new MeshError(
         "MESH_JOURNAL_NOT_EMPTY",
         "from: the data directory already holds named agents; set them aside (start --fresh, or fresh: true), " +
           "or start without the mesh snapshot",
       );
+    await forgetDeclared(store);
     await restoreDump(from.stored ?? [], store);
     return store;
   } catch (error) {

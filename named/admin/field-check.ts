@@ -1,0 +1,127 @@
+/**
+ * Refuses a start whose code may have renamed a field or table without a new `version`. Only workers have the code, so
+ * each compares it with some agents (`loading/rename-guard.ts`). They ask main, and not the other way round, because main
+ * reaches a worker only through a sector, and a node that has just joined may have none.
+ */
+import { MeshError } from "../../api/actor/errors.ts";
+import { Deferred } from "../../platform/promises.ts";
+import type { MainParts } from "../main.ts";
+import {
+  type Declaration,
+  type DeclaredKind,
+  loadDeclared,
+  updateDeclared,
+  withDeclaration,
+} from "../state/declared-fields.ts";
+
+/** What a worker has found. Main answers once the check has passed. */
+export interface FieldReport {
+  readonly type: "fields checked";
+  readonly worker: number;
+  readonly outcome:
+    | { readonly declarations: readonly (readonly [kind: string, declaration: Declaration])[] }
+    | { readonly rename: string }
+    | { readonly storeError: string };
+}
+
+/** The requests that {@link FieldCheck} answers. */
+export type FieldRequest =
+  | { readonly type: "await field check" }
+  | { readonly type: "check fields now" }
+  | { readonly type: "declare fields"; readonly kind: string; readonly declaration: Declaration }
+  | FieldReport;
+
+/** The answer to `await field check`. */
+export interface FieldCheckStart {
+  /** What the store knew of each kind before this start. */
+  readonly kinds: ReadonlyMap<string, DeclaredKind>;
+  /** The check has passed, and the worker that asks is a successor. */
+  readonly isOver: boolean;
+}
+
+const REQUESTS: readonly string[] = [
+  "await field check",
+  "check fields now",
+  "declare fields",
+  "fields checked",
+] satisfies FieldRequest["type"][];
+
+/** Whether a worker's request is one for {@link FieldCheck.serve}. */
+export function isFieldRequest(request: { readonly type: string }): request is FieldRequest {
+  return REQUESTS.includes(request.type);
+}
+
+/** Main's part of the check. */
+export class FieldCheck {
+  readonly #parts: MainParts;
+  readonly #known = new Deferred<FieldCheckStart["kinds"]>();
+  readonly #reports = new Map<number, FieldReport["outcome"]>();
+  readonly #reported = new Deferred<void>();
+  /** Never resolves after a refusal, so that the loads that wait for it neither run nor fail their calls. */
+  readonly #passed = new Deferred<void>();
+  #isOver = false;
+  #result: Promise<void> | undefined;
+
+  constructor(parts: MainParts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * Runs the check, once, and then stores what the code declares. Rejects with MESH_KINDS_MODULE, or with MESH_STORE.
+   * Call it when the workers have restored their agents.
+   */
+  run(): Promise<void> {
+    this.#result ??= this.#check();
+    return this.#result;
+  }
+
+  /** Answers a worker. */
+  async serve(request: FieldRequest): Promise<FieldCheckStart | undefined> {
+    switch (request.type) {
+      case "await field check":
+        return { kinds: await this.#known.promise, isOver: this.#isOver };
+      case "check fields now":
+        // The start awaits the same promise, and reports its error.
+        this.run().catch(() => {});
+        return undefined;
+      case "fields checked":
+        this.#reports.set(request.worker, request.outcome);
+        if (this.#reports.size === this.#parts.main.thread.plan.threads - 1)
+          this.#reported.resolve();
+        await this.#passed.promise;
+        return undefined;
+      case "declare fields":
+        await this.#passed.promise;
+        await this.#declare(request.kind, [request.declaration]);
+        return undefined;
+      default:
+        return request satisfies never;
+    }
+  }
+
+  async #check(): Promise<void> {
+    const names = this.#parts.kinds().flatMap(({ name, remote }) => (remote ? [] : [name]));
+    const stored = await loadDeclared(this.#parts.store, names);
+    this.#known.resolve(new Map(names.map((name, i) => [name, stored[i]])));
+    await this.#reported.promise;
+    const declared = new Map<string, Declaration[]>(names.map((name) => [name, []]));
+    // In the workers' order, so that neither the error nor the record depends on their speed.
+    for (const [, outcome] of [...this.#reports].sort(([one], [other]) => one - other)) {
+      if ("rename" in outcome) throw new MeshError("MESH_KINDS_MODULE", `kinds: ${outcome.rename}`);
+      if ("storeError" in outcome) {
+        const text = `the stored agents could not be compared with the kinds: ${outcome.storeError}`;
+        throw new MeshError("MESH_STORE", text);
+      }
+      for (const [kind, declaration] of outcome.declarations) declared.get(kind)?.push(declaration);
+    }
+    await Promise.all([...declared].map(([kind, all]) => this.#declare(kind, all)));
+    this.#isOver = true;
+    this.#passed.resolve();
+  }
+
+  #declare(kind: string, declarations: readonly Declaration[]): Promise<void> {
+    return updateDeclared(this.#parts.store, kind, (earlier) =>
+      declarations.reduce(withDeclaration, earlier),
+    );
+  }
+}
