@@ -345,6 +345,11 @@ export class NamedClient implements NamedAgents {
     return request.type === "confirm" ? undefined : this.events.relay.serve(request);
   }
 
+  /** Like {@link serve}, for the requests of {@link checkKinds}, which come before the mesh runs. Undefined for any other. */
+  serveStart(request: unknown): Promise<unknown> | undefined {
+    return isFieldRequest(request) ? this.#fieldCheck.serve(request) : undefined;
+  }
+
   async #awaitDelivery({ targets, deadlineMs }: DeliveryRequest): Promise<boolean> {
     // The request came through a message port, and may have overtaken the calls that it is about.
     drainPublished(this.#parts.main);
@@ -432,11 +437,12 @@ export class NamedClient implements NamedAgents {
 
   /**
    * Rejects with MESH_KINDS_MODULE if the module lacks a kind that is in use and that no other node serves, or may have
-   * renamed a field or table.
+   * renamed a field or table. No agent is loaded before this has resolved. Further calls get the first one's result.
    */
-  async checkKinds(isServedElsewhere: (kind: string) => boolean = () => false): Promise<void> {
-    await checkRemovedKinds(this.#parts, { flush: () => this.flush(), isServedElsewhere });
-    await this.#fieldCheck.run();
+  checkKinds(isServedElsewhere: (kind: string) => boolean = () => false): Promise<void> {
+    return this.#fieldCheck.run((restored) =>
+      checkRemovedKinds(this.#parts, restored, isServedElsewhere),
+    );
   }
 
   /** Logs scheduled actions that the kinds no longer have, and deletes expired arguments and copies. Call it once the mesh runs. Never rejects. */

@@ -306,8 +306,8 @@ export class VirtualProcess
     if (!this.#host.isAlive) return;
     main.operations.agenda.checkSchedules();
     this.#adapterServices.open(mesh);
-    // The workers wait for this check, and no `checkStart` follows the restart after an injected fault.
-    void this.named?.serve({ type: "check fields now" });
+    // `checkStart` reports the result. Loads wait for it also after an injected fault, when that is not called.
+    this.named?.checkKinds().catch(() => {});
     main.setState("running");
     main.resumePending();
     this.#transition = undefined;

@@ -13,11 +13,14 @@ import {
   updateDeclared,
   withDeclaration,
 } from "../state/declared-fields.ts";
+import { type StoreRequest, serveStore } from "../stores/store-rpc.ts";
 
 /** What a worker has found. Main answers once the check has passed. */
 export interface FieldReport {
   readonly type: "fields checked";
   readonly worker: number;
+  /** The records that the worker has restored from a journal, of kinds that the code lacks. */
+  readonly orphans: readonly Uint8Array[];
   readonly outcome:
     | { readonly declarations: readonly (readonly [kind: string, declaration: Declaration])[] }
     | { readonly rename: string }
@@ -27,7 +30,7 @@ export interface FieldReport {
 /** The requests that {@link FieldCheck} answers. */
 export type FieldRequest =
   | { readonly type: "await field check" }
-  | { readonly type: "check fields now" }
+  | { readonly type: "read for field check"; readonly read: StoreRequest }
   | { readonly type: "declare fields"; readonly kind: string; readonly declaration: Declaration }
   | FieldReport;
 
@@ -39,23 +42,25 @@ export interface FieldCheckStart {
   readonly isOver: boolean;
 }
 
+type OrphanCheck = (orphans: FieldReport["orphans"]) => Promise<void>;
+
 const REQUESTS: readonly string[] = [
   "await field check",
-  "check fields now",
+  "read for field check",
   "declare fields",
   "fields checked",
 ] satisfies FieldRequest["type"][];
 
 /** Whether a worker's request is one for {@link FieldCheck.serve}. */
-export function isFieldRequest(request: { readonly type: string }): request is FieldRequest {
-  return REQUESTS.includes(request.type);
+export function isFieldRequest(request: unknown): request is FieldRequest {
+  return REQUESTS.includes(Object(request).type);
 }
 
 /** Main's part of the check. */
 export class FieldCheck {
   readonly #parts: MainParts;
   readonly #known = new Deferred<FieldCheckStart["kinds"]>();
-  readonly #reports = new Map<number, FieldReport["outcome"]>();
+  readonly #reports = new Map<number, FieldReport>();
   readonly #reported = new Deferred<void>();
   /** Never resolves after a refusal, so that the loads that wait for it neither run nor fail their calls. */
   readonly #passed = new Deferred<void>();
@@ -68,24 +73,22 @@ export class FieldCheck {
 
   /**
    * Runs the check, once, and then stores what the code declares. Rejects with MESH_KINDS_MODULE, or with MESH_STORE.
-   * Call it when the workers have restored their agents.
+   * Call it when the workers have restored their agents. `checkOrphans` may refuse the start too.
    */
-  run(): Promise<void> {
-    this.#result ??= this.#check();
+  run(checkOrphans: OrphanCheck): Promise<void> {
+    this.#result ??= this.#check(checkOrphans);
     return this.#result;
   }
 
   /** Answers a worker. */
-  async serve(request: FieldRequest): Promise<FieldCheckStart | undefined> {
+  async serve(request: FieldRequest): Promise<unknown> {
     switch (request.type) {
       case "await field check":
-        return { kinds: await this.#known.promise, isOver: this.#isOver };
-      case "check fields now":
-        // The start awaits the same promise, and reports its error.
-        this.run().catch(() => {});
-        return undefined;
+        return { kinds: await this.#known.promise, isOver: this.#isOver } satisfies FieldCheckStart;
+      case "read for field check":
+        return serveStore(this.#parts.store, request.read);
       case "fields checked":
-        this.#reports.set(request.worker, request.outcome);
+        this.#reports.set(request.worker, request);
         if (this.#reports.size === this.#parts.main.thread.plan.threads - 1)
           this.#reported.resolve();
         await this.#passed.promise;
@@ -99,14 +102,16 @@ export class FieldCheck {
     }
   }
 
-  async #check(): Promise<void> {
+  async #check(checkOrphans: OrphanCheck): Promise<void> {
     const names = this.#parts.kinds().flatMap(({ name, remote }) => (remote ? [] : [name]));
     const stored = await loadDeclared(this.#parts.store, names);
     this.#known.resolve(new Map(names.map((name, i) => [name, stored[i]])));
     await this.#reported.promise;
-    const declared = new Map<string, Declaration[]>(names.map((name) => [name, []]));
     // In the workers' order, so that neither the error nor the record depends on their speed.
-    for (const [, outcome] of [...this.#reports].sort(([one], [other]) => one - other)) {
+    const reports = [...this.#reports.values()].sort((one, other) => one.worker - other.worker);
+    await checkOrphans(reports.flatMap(({ orphans }) => orphans));
+    const declared = new Map<string, Declaration[]>(names.map((name) => [name, []]));
+    for (const { outcome } of reports) {
       if ("rename" in outcome) throw new MeshError("MESH_KINDS_MODULE", `kinds: ${outcome.rename}`);
       if ("storeError" in outcome) {
         const text = `the stored agents could not be compared with the kinds: ${outcome.storeError}`;
@@ -116,6 +121,7 @@ export class FieldCheck {
     }
     await Promise.all([...declared].map(([kind, all]) => this.#declare(kind, all)));
     this.#isOver = true;
+    this.#reports.clear();
     this.#passed.resolve();
   }
 

@@ -2,7 +2,6 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { isPlainObject } from "../../coordination/primitives/values.ts";
-import { namedRowsOf } from "../../coordination/topology/topology.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { completed } from "../loading/whole-record.ts";
 import type { MainParts } from "../main.ts";
@@ -17,7 +16,7 @@ import {
 } from "../state/declared-fields.ts";
 import { isKnownFormat, readHead, rowsIn } from "../state/record.ts";
 import { isDamageError } from "../stores/damage.ts";
-import { RESERVED_PREFIX, type StoredAgent } from "../stores/store.ts";
+import { RESERVED_PREFIX } from "../stores/store.ts";
 import { PendingRows } from "../tables/pending-rows.ts";
 import { usedTables } from "../tables/used-tables.ts";
 import { isUnchangedAt } from "../unchanged-agents.ts";
@@ -26,71 +25,75 @@ import { isUnchangedAt } from "../unchanged-agents.ts";
 const PAGE = 256;
 const UNREADABLE = "data that cannot be read";
 
-/** What {@link checkRemovedKinds} needs of the client and the other nodes. */
-export interface RemovalPorts {
-  /** Writes the workers' agents to the store. */
-  flush(): Promise<void>;
-  isServedElsewhere(kind: string): boolean;
+/** A kind that the code lacks. */
+interface RemovedKind {
+  readonly kind: string;
+  readonly declared: DeclaredKind;
+  /** By name, the records that a crash has left in the journal. They replace those of the store. */
+  readonly restored: ReadonlyMap<string, Uint8Array>;
 }
 
-/** Rejects with MESH_KINDS_MODULE if the module lacks a kind that is still in use, and that no other node serves. */
-export async function checkRemovedKinds(parts: MainParts, ports: RemovalPorts): Promise<void> {
+/**
+ * Rejects with MESH_KINDS_MODULE if the module lacks a kind that is still in use, unless `isServedElsewhere`. `orphans` are
+ * the records of such kinds that the workers have restored.
+ */
+export async function checkRemovedKinds(
+  parts: MainParts,
+  orphans: readonly Uint8Array[],
+  isServedElsewhere: (kind: string) => boolean,
+): Promise<void> {
   const { store, kinds } = parts;
-  const isRemoved = (kind: string): boolean =>
-    !kind.startsWith(RESERVED_PREFIX) &&
-    !kinds().some(({ name }) => name === kind) &&
-    !ports.isServedElsewhere(kind);
-  // After a crash, the latest records of some agents are only in the journal.
-  if ([...restoredUnknownKinds(parts)].some(isRemoved)) await ports.flush();
-  for (const [kind, count] of Object.entries(await store.counts())) {
-    if (count === 0 || !isRemoved(kind)) continue;
+  const counts = new Map(Object.entries(await store.counts()));
+  const records = orphans.map((record) => [readHead(record).name, record] as const);
+  for (const kind of new Set([...counts.keys(), ...records.map(([name]) => kindOfName(name))])) {
+    const isKnown = kind.startsWith(RESERVED_PREFIX) || kinds().some(({ name }) => name === kind);
+    if (isKnown || isServedElsewhere(kind)) continue;
+    const count = counts.get(kind) ?? 0;
+    const restored = new Map(records.filter(([name]) => kindOfName(name) === kind));
     const [declared] = await loadDeclared(store, [kind]);
-    // Without the kind's code no agent can change, so only the first start after the removal reads them.
-    if (declared.emptyAgents === count) continue;
-    const use = await firstUse(parts, kind, declared);
-    if (use !== undefined) throw stillInUse(parts, kind, count, use);
-    await updateDeclared(store, kind, (latest) => ({ ...latest, emptyAgents: count }));
+    // Without the kind's code no agent can change, so later starts need not read the agents again.
+    if (restored.size === 0 && (count === 0 || declared.emptyAgents === count)) continue;
+    const use = await firstUse(parts, { kind, declared, restored });
+    if (use !== undefined) throw stillInUse(parts, kind, Math.max(count, restored.size), use);
+    if (restored.size === 0)
+      await updateDeclared(store, kind, (latest) => ({ ...latest, emptyAgents: count }));
   }
-}
-
-/** The kinds that the module lacks, of the agents that were restored into registry rows. */
-function restoredUnknownKinds({ main, table }: MainParts): Set<string> {
-  const { plan, view } = main.thread;
-  const found = new Set<string>();
-  const mayHaveRows = plan.journal?.restored || plan.hasNodes;
-  for (let sector = 0; mayHaveRows && sector < view.topology.sectors; sector++) {
-    const { from, to } = namedRowsOf(view.topology, sector);
-    for (let row = from; row < to; row++) {
-      const name = table.kindOf(row) < 0 ? table.nameOf(row) : undefined;
-      if (name !== undefined) found.add(kindOfName(name));
-    }
-  }
-  return found;
 }
 
 /** Names the first agent that has something to lose, and what; undefined if none has. */
-async function firstUse(
-  parts: MainParts,
-  kind: string,
-  declared: DeclaredKind,
-): Promise<string | undefined> {
-  for (let after: string | undefined; ; ) {
-    const names = await parts.store.names(kind, after, PAGE);
-    if (names.length === 0) return undefined;
-    const agents = await parts.store.load(names);
-    const uses = await Promise.all(agents.map((agent) => useOf(parts, agent, declared)));
+async function firstUse(parts: MainParts, removed: RemovedKind): Promise<string | undefined> {
+  for await (const page of pagesOf(parts, removed)) {
+    const uses = await Promise.all(
+      page.map(([, record]) => useOf(parts, record, removed.declared)),
+    );
     const index = uses.findIndex((use) => use !== undefined);
-    if (index >= 0) return `${names[index]} has ${uses[index]}`;
-    after = names.at(-1);
+    if (index >= 0) return `${page[index][0]} has ${uses[index]}`;
+  }
+  return undefined;
+}
+
+/** The latest record of each agent. */
+async function* pagesOf(
+  { store }: MainParts,
+  { kind, restored }: RemovedKind,
+): AsyncIterable<(readonly [name: string, record: Uint8Array | undefined])[]> {
+  const entries = [...restored];
+  for (let at = 0; at < entries.length; at += PAGE) yield entries.slice(at, at + PAGE);
+  for (let after: string | undefined; ; ) {
+    const page = await store.names(kind, after, PAGE);
+    if (page.length === 0) return;
+    const names = page.filter((name) => !restored.has(name));
+    const agents = await store.load(names);
+    yield names.map((name, i) => [name, agents[i]?.record]);
+    after = page.at(-1);
   }
 }
 
 async function useOf(
   parts: MainParts,
-  agent: StoredAgent | undefined,
+  stored: Uint8Array | undefined,
   declared: DeclaredKind,
 ): Promise<string | undefined> {
-  const stored = agent?.record;
   if (stored === undefined) return undefined;
   if (!isKnownFormat(stored)) return UNREADABLE;
   const { isDestroyed } = readHead(stored);

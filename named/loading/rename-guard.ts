@@ -7,6 +7,7 @@ import { type Declaration, type DeclaredVersion, shortDigest } from "../state/de
 import { pathsIn } from "../state/field-changes.ts";
 import type { FirstField } from "../state/first-fields.ts";
 import { readHead } from "../state/record.ts";
+import { remoteStore } from "../stores/store-rpc.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import {
   mayHaveRenames,
@@ -29,6 +30,8 @@ const MAX_SHAPES = 16;
  */
 export class RenameGuard {
   readonly #parts: Parts;
+  /** Main serves a worker's own store only once the start has passed. */
+  readonly #startParts: Parts;
   /** The kinds that may have a rename, with what their version has declared. Undefined until the start has passed. */
   #suspects: ReadonlyMap<KindEntry, DeclaredVersion> | undefined;
   #passed: Promise<void> = Promise.resolve();
@@ -37,6 +40,8 @@ export class RenameGuard {
   /** Without a main thread, as in a warm-up, nothing is stored and so nothing is checked. */
   constructor(parts: Parts, hasMain: boolean) {
     this.#parts = parts;
+    const store = remoteStore((read) => parts.callMain({ type: "read for field check", read }));
+    this.#startParts = { ...parts, store };
     this.#suspects = hasMain ? undefined : new Map();
   }
 
@@ -54,10 +59,8 @@ export class RenameGuard {
   }
 
   /** Resolves when the start's check has passed. After a refusal it never settles, so waiting calls stay in the journal. */
-  async whenPassed(): Promise<void> {
-    // The start may itself be waiting for a load, through the `init` of a fixed agent.
-    await this.#parts.callMain({ type: "check fields now" });
-    await this.#passed;
+  whenPassed(): Promise<void> {
+    return this.#passed;
   }
 
   /** Whether an agent needs {@link check} before its first action. */
@@ -108,7 +111,11 @@ export class RenameGuard {
     known: ReadonlyMap<KindEntry, DeclaredVersion | undefined>,
     suspects: ReadonlyMap<KindEntry, DeclaredVersion>,
   ): Promise<FieldReport> {
-    const report = { type: "fields checked", worker: this.#parts.thread.view.thread } as const;
+    const { directory, thread } = this.#parts;
+    const orphans = [...directory.activations].flatMap(({ kind, snapshot }) =>
+      kind === undefined && snapshot !== undefined ? [snapshot] : [],
+    );
+    const report = { type: "fields checked", worker: thread.view.thread, orphans } as const;
     const declarations: [string, Declaration][] = [];
     try {
       for (const [kind, declared] of known) {
@@ -127,7 +134,10 @@ export class RenameGuard {
   #sample(kind: KindEntry, declared: DeclaredVersion | undefined): Promise<StoredState[]> {
     // With a declaration each agent is judged alone, so one worker is enough for the stored ones.
     const withStored = declared === undefined || this.#parts.thread.view.thread === 1;
-    return sampleStates(this.#parts, kind, { withStored, withMigrated: declared !== undefined });
+    return sampleStates(this.#startParts, kind, {
+      withStored,
+      withMigrated: declared !== undefined,
+    });
   }
 
   async #renameOf(
@@ -135,9 +145,9 @@ export class RenameGuard {
     declared: DeclaredVersion | undefined,
     sample: readonly StoredState[],
   ): Promise<string | undefined> {
-    if (declared === undefined) return renameAmong(this.#parts, kind, sample);
+    if (declared === undefined) return renameAmong(this.#startParts, kind, sample);
     const renames = await Promise.all(
-      sample.map((agent) => renameIn(this.#parts, kind, declared, agent)),
+      sample.map((agent) => renameIn(this.#startParts, kind, declared, agent)),
     );
     return renames.find((rename) => rename !== undefined);
   }

@@ -56,20 +56,29 @@ export class MainThreadRpc {
   }
 }
 
+/** Answers a request that the start itself waits for, and that therefore cannot wait for the services. Undefined for any other. */
+export type StartService = (module: number, request: unknown) => Promise<unknown> | undefined;
+
 /** Main's end: answers the calls of one incarnation of a thread, once the services are open. */
 export function serveAdapterServices(
   port: MessagePort,
   services: Promise<readonly AdapterService[]>,
   own: AdapterService = {},
+  serveStart?: StartService,
 ): void {
+  async function serve(module: number, request: unknown): Promise<unknown> {
+    const service = module === MAIN_SERVICE ? own : (await services)[module];
+    if (service?.call === undefined)
+      throw new MeshError("MESH_NO_DESK", `module ${module} has no main-thread handler`);
+    return service.call(request);
+  }
+
   port.on("message", async ({ kind, id, module, request }: Call) => {
     if (kind !== "call") return;
     let reply: Reply;
     try {
-      const service = module === MAIN_SERVICE ? own : (await services)[module];
-      if (service?.call === undefined)
-        throw new MeshError("MESH_NO_DESK", `module ${module} has no main-thread handler`);
-      reply = { kind: "reply", id, value: await service.call(request) };
+      const value = await (serveStart?.(module, request) ?? serve(module, request));
+      reply = { kind: "reply", id, value };
     } catch (error) {
       const { code = "MESH_DESK", message } = error as MeshError;
       reply = { kind: "reply", id, error: { code, sentence: message } };

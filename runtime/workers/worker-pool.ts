@@ -26,7 +26,7 @@ import { Deferred, withinMs } from "../../platform/promises.ts";
 import type { PoolListener } from "../../supervisors/worker-host.ts";
 import type { Session } from "../../trust/lanes/trust-plan.ts";
 import type { ModuleVersions } from "../modules/module-versions.ts";
-import { serveAdapterServices } from "./main-thread-rpc.ts";
+import { type StartService, serveAdapterServices } from "./main-thread-rpc.ts";
 import { endUnusedThreads, type ThreadPool } from "./thread-pool.ts";
 import {
   createGate,
@@ -68,6 +68,7 @@ export interface PoolParts {
   readonly listener: PoolListener;
   /** The main-thread services, by module. */
   readonly services: Promise<readonly AdapterService[]>;
+  readonly serveStart?: StartService;
   /** The module versions that a new worker starts with. */
   readonly versions: ModuleVersions;
   /** Opens the session of a thread's new incarnation. */
@@ -379,7 +380,8 @@ export class WorkerPool {
     const { port1, port2 } = new MessageChannel();
     const exited = new Promise<true>((resolve) => port1.once("close", () => resolve(true)));
     const { threads, plan, versions, services, logOptions, openSession, call } = this.#parts;
-    serveAdapterServices(port1, services, { call: (asked) => call(worker.thread, asked) });
+    const own = { call: (asked: unknown) => call(worker.thread, asked) };
+    serveAdapterServices(port1, services, own, this.#parts.serveStart);
     worker.port = port1;
     // Pass the value to the successor and clear the word, so that any later value is the successor's own.
     const current = Atomics.exchange(worker.control, CONTROL_CURRENT, 0);
