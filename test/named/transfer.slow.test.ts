@@ -335,7 +335,10 @@ describe.each(["running", "stopped", "crashed"])("on a %s mesh", (condition) => 
       expect(exported.join("") === jsonLines(...rows)).toBe(true);
       const mesh = await reopen();
       expect(await mesh.get("room", "big").value()).toHaveLength(1_500_000);
-      expect(Object.keys(await mesh.named.store.counts())).toEqual(["room"]);
+      expect(Object.keys(await mesh.named.store.counts()).sort()).toEqual([
+        "#kinds.declared",
+        "room",
+      ]);
     });
 });
 
