@@ -1,5 +1,5 @@
 /** What a worker asks of the main thread. */
-import type { FieldRequest } from "./admin/field-check.ts";
+
 import type { RaisedTiers } from "./admission/call-tiers.ts";
 import type { ArgumentRequest } from "./arguments/argument-store.ts";
 import type { FeatureRequest } from "./calls/code-features.ts";
@@ -8,6 +8,7 @@ import type { FetchRequest } from "./calls/large-results.ts";
 import type { CopyResetRequest } from "./calls/protocol.ts";
 import type { EventRequest } from "./events/notices.ts";
 import type { GroupRequest } from "./groups/group-rpc.ts";
+import type { FieldRequest } from "./loading/field-requests.ts";
 import type { DeviceRequest } from "./remote/protocol.ts";
 import type { StoreAccess } from "./stores/store.ts";
 import { type StoreRequest, serveStore } from "./stores/store-rpc.ts";

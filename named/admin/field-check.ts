@@ -5,56 +5,17 @@
  */
 import { MeshError } from "../../api/actor/errors.ts";
 import { Deferred } from "../../platform/promises.ts";
+import type { FieldCheckStart, FieldReport, FieldRequest } from "../loading/field-requests.ts";
 import type { MainParts } from "../main.ts";
 import {
   type Declaration,
-  type DeclaredKind,
   loadDeclared,
   updateDeclared,
   withDeclaration,
-} from "../state/declared-fields.ts";
-import { type StoreRequest, serveStore } from "../stores/store-rpc.ts";
-
-/** What a worker has found. Main answers once the check has passed. */
-export interface FieldReport {
-  readonly type: "fields checked";
-  readonly worker: number;
-  /** The records that the worker has restored from a journal, of kinds that the code lacks. */
-  readonly orphans: readonly Uint8Array[];
-  readonly outcome:
-    | { readonly declarations: readonly (readonly [kind: string, declaration: Declaration])[] }
-    | { readonly rename: string }
-    | { readonly storeError: string };
-}
-
-/** The requests that {@link FieldCheck} answers. */
-export type FieldRequest =
-  | { readonly type: "await field check" }
-  | { readonly type: "read for field check"; readonly read: StoreRequest }
-  | { readonly type: "declare fields"; readonly kind: string; readonly declaration: Declaration }
-  | FieldReport;
-
-/** The answer to `await field check`. */
-export interface FieldCheckStart {
-  /** What the store knew of each kind before this start. */
-  readonly kinds: ReadonlyMap<string, DeclaredKind>;
-  /** The check has passed, and the worker that asks is a successor. */
-  readonly isOver: boolean;
-}
+} from "../stores/declared-fields.ts";
+import { serveStore } from "../stores/store-rpc.ts";
 
 type OrphanCheck = (orphans: FieldReport["orphans"]) => Promise<void>;
-
-const REQUESTS: readonly string[] = [
-  "await field check",
-  "read for field check",
-  "declare fields",
-  "fields checked",
-] satisfies FieldRequest["type"][];
-
-/** Whether a worker's request is one for {@link FieldCheck.serve}. */
-export function isFieldRequest(request: unknown): request is FieldRequest {
-  return REQUESTS.includes(Object(request).type);
-}
 
 /** Main's part of the check. */
 export class FieldCheck {

@@ -8,18 +8,18 @@ import type { MainParts } from "../main.ts";
 import type { RunRecord } from "../runs/stored/records.ts";
 import { RunRows } from "../runs/stored/run-rows.ts";
 import { readSchedule } from "../schedules/schedule-rows.ts";
+import { isKnownFormat, readHead, rowsIn } from "../state/record.ts";
+import { isDamageError } from "../stores/damage.ts";
 import {
   type DeclaredKind,
   loadDeclared,
   shortDigest,
   updateDeclared,
-} from "../state/declared-fields.ts";
-import { isKnownFormat, readHead, rowsIn } from "../state/record.ts";
-import { isDamageError } from "../stores/damage.ts";
+} from "../stores/declared-fields.ts";
 import { RESERVED_PREFIX } from "../stores/store.ts";
 import { PendingRows } from "../tables/pending-rows.ts";
-import { usedTables } from "../tables/used-tables.ts";
 import { isUnchangedAt } from "../unchanged-agents.ts";
+import { usedTables } from "../used-tables.ts";
 
 /** Maximum agents that are read at a time. */
 const PAGE = 256;

@@ -1,14 +1,14 @@
 import { isDeepStrictEqual } from "node:util";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { keyOfName } from "../../api/named/name.ts";
-import type { FieldCheckStart, FieldReport } from "../admin/field-check.ts";
 import type { KindEntry } from "../catalog.ts";
-import { type Declaration, type DeclaredVersion, shortDigest } from "../state/declared-fields.ts";
 import { pathsIn } from "../state/field-changes.ts";
 import type { FirstField } from "../state/first-fields.ts";
 import { readHead } from "../state/record.ts";
+import { type Declaration, type DeclaredVersion, shortDigest } from "../stores/declared-fields.ts";
 import { remoteStore } from "../stores/store-rpc.ts";
 import type { WorkerParts } from "../worker-parts.ts";
+import type { FieldCheckStart, FieldReport } from "./field-requests.ts";
 import {
   mayHaveRenames,
   renameAmong,

@@ -5,11 +5,11 @@
 import { keyOfName } from "../../api/named/name.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import type { KindEntry } from "../catalog.ts";
-import { type DeclaredVersion, shortDigest } from "../state/declared-fields.ts";
 import { type FieldChanges, fieldChanges, pathsIn } from "../state/field-changes.ts";
 import { hasRows, hasSchedule, readHead, scheduleIn } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
-import { usedTables } from "../tables/used-tables.ts";
+import { type DeclaredVersion, shortDigest } from "../stores/declared-fields.ts";
+import { usedTables } from "../used-tables.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 
 type Parts = Pick<WorkerParts, "codec" | "store">;

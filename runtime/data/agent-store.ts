@@ -3,7 +3,7 @@ import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import { DECLARED_KIND, forgetDeclared } from "../../named/state/declared-fields.ts";
+import { DECLARED_KIND, forgetDeclared } from "../../named/stores/declared-fields.ts";
 import { restoreDump } from "../../named/stores/dump.ts";
 import { openSqliteStore } from "../../named/stores/sqlite-store.ts";
 import type { AgentStore } from "../../named/stores/store.ts";

@@ -4,8 +4,8 @@
  */
 import { createHash } from "node:crypto";
 import { MeshError } from "../../api/actor/errors.ts";
-import { isDamaged } from "../stores/damage.ts";
-import { type AgentStore, RESERVED_PREFIX, type StoreAccess } from "../stores/store.ts";
+import { isDamaged } from "./damage.ts";
+import { type AgentStore, RESERVED_PREFIX, type StoreAccess } from "./store.ts";
 
 /** The reserved kind of these records. Their keys are the names of the user's kinds. */
 export const DECLARED_KIND: string = `${RESERVED_PREFIX}kinds.declared`;

@@ -1,9 +1,9 @@
-import { readHead, rowsIn } from "../state/record.ts";
-import { type ByteString, encodeScalar, HIGHEST } from "../stores/ordered-keys.ts";
-import { readWrites } from "../stores/row-writes.ts";
-import type { StoreAccess } from "../stores/store.ts";
-import { splitRowKey, USER_ROWS } from "../transfer/row-keys.ts";
-import { PendingRows } from "./pending-rows.ts";
+import { readHead, rowsIn } from "./state/record.ts";
+import { type ByteString, encodeScalar, HIGHEST } from "./stores/ordered-keys.ts";
+import { readWrites } from "./stores/row-writes.ts";
+import type { StoreAccess } from "./stores/store.ts";
+import { PendingRows } from "./tables/pending-rows.ts";
+import { splitRowKey, USER_ROWS } from "./transfer/row-keys.ts";
 
 /**
  * The user's tables in which the agent of a whole record has rows, whether or not its kind still declares them. Rejects
