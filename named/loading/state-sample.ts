@@ -35,7 +35,7 @@ export async function sampleStates(
     if (isDestroyed || (version !== kind.version && !withMigrated)) continue;
     const record = attempt(await completed(parts, stored));
     if (record === undefined) continue;
-    const state = attempt(() => stateInVersion(parts.codec, kind, readHead(record), record));
+    const state = attempt(() => stateInVersion(parts.codec, kind, record));
     if (state !== undefined) sample.push({ record, state });
     bytes += record.length;
     if (bytes >= MAX_BYTES) break;

@@ -1,16 +1,16 @@
 import { kindOfName } from "../../api/named/name.ts";
 import { NewerStateError, versionFeature } from "../calls/code-features.ts";
 import type { KindEntry } from "../catalog.ts";
-import type { RecordHead } from "../state/record.ts";
+import { readHead } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 
 /** The state in a whole record, migrated to the kind's version. Throws if that is impossible. */
 export function stateInVersion(
   codec: StateCodec,
   { version, definition }: KindEntry,
-  head: RecordHead,
   record: Buffer,
 ): unknown {
+  const head = readHead(record);
   const stored = codec.decode(record.subarray(head.stateAt));
   if (head.version === version) return stored;
   const versions = `it has version ${head.version}, and the kind has version ${version}`;
