@@ -31,7 +31,7 @@ import { ConcurrentReads } from "./reads/concurrent-reads.ts";
 import { AgentProgress } from "./reads/progress.ts";
 import { deviceHost } from "./remote/device-host.ts";
 import type { RemoteKindSettings } from "./remote/protocol.ts";
-import { CustodyLogs } from "./runs/ordinary/custody-log.ts";
+import { CustodyLogs } from "./runs/ordinary/custody-logs.ts";
 import type { Run } from "./runs/run.ts";
 import { StoredErrors } from "./runs/stored/stored-errors.ts";
 import { BlockedCalls } from "./runs/waiting/blocked-calls.ts";

@@ -1,5 +1,6 @@
 import { USER_VALUES } from "../../actors/thread/value-policy.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
+import { declareTuple } from "../../mailbox/values/small-writer.ts";
 import { checkInstance } from "./stored-classes.ts";
 
 /** Up to this many bytes, a plain loop is faster than creating views for a native copy or comparison. */
@@ -17,6 +18,12 @@ export class StateCodec {
   /** A view of the scratch buffer. */
   view(length: number): Uint8Array {
     return this.#codec.bytes.subarray(0, length);
+  }
+
+  /** Encodes an array of the runtime's own, which has only items, into the scratch buffer. */
+  viewOfTuple(tuple: readonly unknown[], root: string): Uint8Array {
+    declareTuple(tuple);
+    return this.view(this.encode(tuple, root));
   }
 
   /** Encodes a value into a new buffer, which the caller may keep. `root` names the value in errors. */

@@ -159,7 +159,7 @@ export function calling(
   return {
     type,
     name: `${agent}.${action}`,
-    request: () => (digest ??= digestOf(parts.codec.copyOf(plain, "arguments"))),
+    request: () => (digest ??= digestOf(parts.codec.viewOfTuple(plain, "arguments"))),
     prepare,
     adopt(wait) {
       prepare(wait.entry as Entry);

@@ -26,25 +26,39 @@ export async function ordinaryCall(
   const { transaction, custodyLog } = run;
   const { cell } = transaction;
   const entry = wait.entry as Entry;
-  const ask = async (message: Call, own: KeptAskOptions): Promise<unknown> => {
-    const answer = await parts.largeArguments.ask(cell, target, message, own);
-    return replyIn(parts, wait, target, call, answer);
-  };
   transaction.waits.open++;
   run.ordinaryCalls++;
   try {
-    if (custodyLog?.hasSent(entry)) {
-      const answer = await custodyLog.answerTo(entry, cell, options);
-      return await replyIn(parts, wait, target, call, answer);
+    let answer: Answer;
+    if (custodyLog?.hasSent(entry)) answer = await custodyLog.answerTo(entry, cell, options);
+    else if (run.writesRows) return await keyedCall(parts, run, wait, target, call, options);
+    else {
+      const onOpen = (id: number): void => custodyLog?.noteAsk(entry, id);
+      const kept: KeptAskOptions = { onOpen, ...options };
+      answer = await parts.largeArguments.ask(cell, target, call, kept);
     }
-    if (!run.writesRows)
-      return await ask(call, { ...options, onOpen: (id) => custodyLog?.noteAsk(entry, id) });
-    const keyed = withKey(run, entry, call);
-    return await outlastTrouble(run, wait, () => ask(keyed, options), true);
+    const reply = replyIn(parts, wait, target, call, answer);
+    return reply instanceof Promise ? await reply : reply;
   } finally {
     run.ordinaryCalls--;
     transaction.endWait();
   }
+}
+
+function keyedCall(
+  parts: RunParts,
+  run: Run,
+  wait: Wait,
+  target: number,
+  call: Call,
+  options: AskOptions,
+): Promise<unknown> {
+  const keyed = withKey(run, wait.entry as Entry, call);
+  const ask = async (): Promise<unknown> => {
+    const answer = await parts.largeArguments.ask(run.transaction.cell, target, keyed, options);
+    return replyIn(parts, wait, target, call, answer);
+  };
+  return outlastTrouble(run, wait, ask, true);
 }
 
 /** The call with the key that each attempt gives it. Throws MESH_CALL_UNCERTAIN if an earlier copy had none. */
