@@ -29,7 +29,7 @@ export const NOT_LOADED = "(not loaded)";
 interface Awaiting {
   readonly isOver: boolean;
   readonly cell: { readonly alive: boolean };
-  readonly run: { readonly running: ReadonlySet<RunningStep> } | undefined;
+  readonly run: { readonly running: ReadonlySet<RunningStep> | undefined } | undefined;
 }
 
 /** What the activations of one worker share. */

@@ -38,13 +38,14 @@ export class AnswerEvents {
   /** Notes an event that the action is about to get. */
   add(event: LlmEvent): void {
     this.#unwritten.push(event);
+    this.#run.beforeOperation ??= new Set();
     this.#run.beforeOperation.add(this.#onOperation);
   }
 
   /** Ends the recording. Call this before the answer's outcome is written to the history. */
   end(hasResult: boolean): void {
     if (!hasResult || this.#run.entriesIn(this.#entry.position).length > 0) this.#write(REST);
-    this.#run.beforeOperation.delete(this.#onOperation);
+    this.#run.beforeOperation?.delete(this.#onOperation);
   }
 
   #write(name: string): void {

@@ -7,6 +7,9 @@ type Asked = Pick<Entry, "type" | "name">;
  * outcomes does not reveal.
  */
 export class Departures {
+  /** For any first attempt, which has no history to depart from. */
+  static readonly NONE: Departures = new Departures(undefined, false);
+
   /**
    * Steps that an earlier attempt began and did not finish, and that the code has not asked for again. For an ordinary
    * action, which has no steps, these are its calls.

@@ -83,6 +83,7 @@ export class RunSignals {
 
   /** Lists the `result` of `ctx.receive` in the run's `unawaited` until the action uses it. */
   expectAwait(result: Promise<unknown>, names: unknown, users: PromiseUsers): void {
+    this.#run.unawaited ??= new Map();
     const { unawaited } = this.#run;
     unawaited.set(result, () => droppedReceive(names));
     users.onUse = () => unawaited.delete(result);
