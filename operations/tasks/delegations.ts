@@ -175,6 +175,7 @@ export class Delegations {
    */
   async reserve(task: unknown, options: TaskOptions): Promise<Reservation> {
     const reserved = new Deferred<Reservation>();
+    let isReserved = false;
     const queued = this.#add(task, options, {
       isReservation: true,
       retain: () => 0,
@@ -182,10 +183,13 @@ export class Delegations {
         new Promise((end) => {
           const id = attempt.task.sequence;
           this.#reservations.set(id, end);
+          isReserved = true;
           reserved.resolve({ id, agent: this.#noteSent(attempt).address });
         }),
     });
     const failed = this.#endOf(queued, options.signal).then((ending) => {
+      // The error would list the whole pool, which costs more than the task.
+      if (isReserved) return reserved.promise;
       const { pool } = queued.request;
       throw (
         ending?.outcome.error ??
