@@ -22,6 +22,21 @@ const MAX_EXPECTED = 65_536;
 /** The reason for aborting an ask only if its turn has not begun. A turn that has begun continues undisturbed. */
 export class AskWithdrawal extends Error {}
 
+/** The reason for aborting an ask whose sender still waits for its answer. */
+export class AskRecall {
+  /** Called instead of an answer if the ask has not left its thread. */
+  readonly onUnsent: () => void;
+
+  constructor(onUnsent: () => void) {
+    this.onUnsent = onUnsent;
+  }
+}
+
+/** Why an ask was refused that its sender has recalled. */
+export const RECALLED = "its caller has aborted it before it began";
+
+type Manner = AbortRequest["manner"] | "abort";
+
 /** The collaborators of {@link Aborts}. */
 export interface AbortsParts {
   readonly thread: ThreadContext;
@@ -35,12 +50,12 @@ export interface AbortsParts {
 export class Aborts {
   readonly #parts: AbortsParts;
   /**
-   * Aborted asks that were not found, each with whether it was only withdrawn. They are in transit or in the overflow,
+   * Aborted asks that were not found, each with the manner of its abort. They are in transit or in the overflow,
    * or were answered meanwhile.
    */
-  #expected = new Map<string, boolean>();
+  #expected = new Map<string, Manner>();
   /** The same for the previous period. */
-  #older = new Map<string, boolean>();
+  #older = new Map<string, Manner>();
   /** Whether {@link drop} can be true at all. */
   isExpecting = false;
 
@@ -53,12 +68,16 @@ export class Aborts {
     const { thread, hooks, outbox } = this.#parts;
     const { view } = thread;
     hooks.freezeGate.whenRunning(() => {
-      if (outbox.unsent.expireAsk(sequence)) return;
+      if (outbox.unsent.expireAsk(sequence)) {
+        if (reason instanceof AskRecall) reason.onUnsent();
+        return;
+      }
       const request: AbortRequest = {
         verb: "abort",
         sequence,
         createdMs,
-        ...(reason instanceof AskWithdrawal && { sparesTurn: true }),
+        ...(reason instanceof AskWithdrawal && { manner: "withdrawal" }),
+        ...(reason instanceof AskRecall && { manner: "recall" }),
       };
       if (view.thread !== 0 && view.placement[target] === view.thread)
         this.receive(asker, target, request);
@@ -68,11 +87,10 @@ export class Aborts {
   }
 
   /** The agent's side. Only the ask's own sender can abort it. */
-  receive(
-    asker: number,
-    target: number,
-    { sequence, createdMs, sparesTurn = false }: AbortRequest,
-  ): void {
+  receive(asker: number, target: number, request: AbortRequest): void {
+    const { sequence, createdMs } = request;
+    const manner = request.manner ?? "abort";
+    const sparesTurn = manner === "withdrawal";
     const isIt = (slot: number): boolean => {
       const name = isOverflowed(slot) ? undefined : this.#nameOf(slot);
       return name?.[1] === sequence && name[2] === createdMs && name[0] === asker;
@@ -85,23 +103,23 @@ export class Aborts {
       return;
     }
     for (const agent of named?.rowsBehind(target) ?? [target])
-      if (this.#abortAt(agent, isIt, sparesTurn)) return;
+      if (this.#abortAt(agent, isIt, manner)) return;
     // End it now: a remembered abort would be lost with this worker, whereas the ask would survive in custody.
     const waiting = named?.takeWaiting(target, isIt, sparesTurn) ?? [];
-    for (const slot of waiting) this.#end(slot, sparesTurn);
+    for (const slot of waiting) this.#end(slot, manner);
     if (waiting.length > 0) return;
     if (this.#expected.size < MAX_EXPECTED)
-      this.#expected.set(keyOf(asker, sequence, createdMs), sparesTurn);
+      this.#expected.set(keyOf(asker, sequence, createdMs), manner);
     if (!this.isExpecting) this.#forgetLater();
   }
 
   /** False if the agent does not have the ask, or must keep it. */
-  #abortAt(agent: number, isIt: (slot: number) => boolean, sparesTurn: boolean): boolean {
+  #abortAt(agent: number, isIt: (slot: number) => boolean, manner: Manner): boolean {
     const { mailboxes } = this.#parts.thread;
     const { named } = this.#parts.hooks;
     const cell = this.#parts.cells.cellOf(agent);
     if (cell !== undefined && cell.slot !== 0 && isIt(cell.slot)) {
-      if (sparesTurn) named?.onSpared(agent);
+      if (manner === "withdrawal") named?.onSpared(agent);
       else abortTurn(cell);
       return true;
     }
@@ -111,13 +129,14 @@ export class Aborts {
     const slot = stashed >= 0 ? stash.splice(stashed, 1)[0] : mailboxes.remove(agent, isDropped);
     if (slot === EMPTY) return false;
     named?.onAborted(agent, slot);
-    this.#end(slot, sparesTurn);
+    this.#end(slot, manner);
     return true;
   }
 
-  #end(slot: number, isWithdrawn: boolean): void {
+  #end(slot: number, manner: Manner): void {
     const { deadLetterRouter } = this.#parts;
-    if (isWithdrawn) deadLetterRouter.discard(slot);
+    if (manner === "withdrawal") deadLetterRouter.discard(slot);
+    else if (manner === "recall") deadLetterRouter.refuseQuietly(slot, RECALLED);
     else deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
   }
 
@@ -126,11 +145,11 @@ export class Aborts {
     const name = this.#nameOf(slot);
     if (name === undefined) return false;
     const key = keyOf(...name);
-    const isWithdrawn = this.#expected.get(key) ?? this.#older.get(key);
-    if (isWithdrawn === undefined) return false;
+    const manner = this.#expected.get(key) ?? this.#older.get(key);
+    if (manner === undefined) return false;
     this.#expected.delete(key);
     this.#older.delete(key);
-    this.#end(slot, isWithdrawn);
+    this.#end(slot, manner);
     return true;
   }
 

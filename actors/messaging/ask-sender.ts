@@ -1,5 +1,5 @@
 import type { AskOptions } from "../../api/actor/context.ts";
-import { AskCycleError } from "../../api/actor/errors.ts";
+import { AskCycleError, UndeliverableError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import { NO_EDGE } from "../../coordination/deadlocks/wait-edges.ts";
 import { STARTING } from "../../coordination/registry/agent-state.ts";
@@ -10,7 +10,7 @@ import type { Outbox } from "../sending/outbox.ts";
 import { checkAskOptions, deadlineAfter } from "../sending/send-options.ts";
 import { type AddressView, addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Aborts } from "./aborts.ts";
+import { type Aborts, AskRecall, RECALLED } from "./aborts.ts";
 import { confirmCycle, type Wait } from "./ask-cycles.ts";
 import { type CapabilityGuard, isEnclosing } from "./capability-guard.ts";
 import type { PendingAsks } from "./pending-asks.ts";
@@ -36,7 +36,12 @@ export interface TaskAskOptions extends AskOptions {
 /** The options of an ask whose sender needs its id: see `AnswerKeeper`. */
 export interface KeptAskOptions extends AskOptions {
   /** Called with the ask's id, before its message is sent. */
-  readonly onOpen?: (id: number) => void;
+  readonly onOpen?: ((id: number) => void) | undefined;
+  /**
+   * Called after the send. `recall` aborts the ask at its agent, but leaves it open: it then ends with its turn's
+   * answer, or with UndeliverableError if no turn had begun.
+   */
+  readonly onSent?: (recall: () => void) => void;
 }
 
 /** The collaborators of {@link AskSender}. */
@@ -126,6 +131,9 @@ export class AskSender {
         ? outbox.askTask(asker, target, sent, priority, id, expiresMs, cell, edge, tag)
         : outbox.ask(asker, target, sent, priority, id, expiresMs, cell, edge, tag);
       if (signal !== undefined) this.#abortWith(signal, id, asker, target, sequence, nowMs);
+      (options as KeptAskOptions | undefined)?.onSent?.(
+        this.#recallOf(id, asker, target, sequence, nowMs),
+      );
       if (cycle !== undefined) this.#refuseCycle(id, { asker, target, edge }, sequence, nowMs);
       if (expiresMs !== deadlineMs) this.#expireAt(expiresMs, id, target, sequence);
     } catch (error) {
@@ -147,6 +155,21 @@ export class AskSender {
     this.#asks.abortWith(id, signal, () =>
       this.#aborts.send(asker, target, sequence, createdMs, signal.reason),
     );
+  }
+
+  #recallOf(
+    id: number,
+    asker: number,
+    target: number,
+    sequence: number,
+    createdMs: number,
+  ): () => void {
+    const onUnsent = (): void =>
+      void this.#asks.reject(
+        id,
+        new UndeliverableError(addressIn(this.#thread.view, target), RECALLED),
+      );
+    return () => this.#aborts.send(asker, target, sequence, createdMs, new AskRecall(onUnsent));
   }
 
   #refuseCycle(id: number, wait: Wait, sequence: number, createdMs: number): void {

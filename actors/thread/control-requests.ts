@@ -13,8 +13,8 @@ export interface AbortRequest {
   readonly verb: "abort";
   readonly sequence: number;
   readonly createdMs: number;
-  /** If the ask's turn has begun, it is not aborted. */
-  readonly sparesTurn?: boolean;
+  /** `withdrawal`: a turn that has begun is not aborted. `recall`: an ask that has not begun is answered with a refusal. */
+  readonly manner?: "withdrawal" | "recall";
 }
 
 /** Restart the agents [from, to). Copies of the stored states that it deletes or replaces are kept under `resetId`. */

@@ -206,7 +206,7 @@ export function runAdmin(parts: RunAdminParts): Runs {
       const { status, isCancelled, cancelNumber = 0 } = record;
       // If the run fails before this arrives, its count of failures no longer matches, so it is not deleted unseen.
       const again = status === "open" && isCancelled ? { cancelNumber: cancelNumber + 1 } : {};
-      await send(agent, record, CANCEL, again);
+      await send(agent, record, CANCEL, { ...again, isCommand: true });
     },
 
     async replay(agent: string, id: string): Promise<void> {

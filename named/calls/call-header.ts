@@ -33,6 +33,8 @@ export interface HeaderFields extends CallOrigin {
   readonly cancelNumber?: number;
   /** The run named in `run` will not be retried, and is to be deleted. */
   readonly isOutdated?: boolean;
+  /** The cancellation is an operator's, and not a parent's or an interrupting call's. */
+  readonly isCommand?: boolean;
   /** In the dead letter of a signal: the id of the only run that may receive it. */
   readonly signalRun?: string;
   /** The id of the parent run that awaits this call, or that asks about its child run: see `runs/child-protocol.ts`. */

@@ -1,4 +1,5 @@
 /** Decides, at each operation of an action, how much of the action has to outlast an interruption. */
+import { isName } from "../../actors/thread/addresses.ts";
 import { fieldsOf } from "../calls/call-header.ts";
 import { isOneWay } from "../stores/store-outages.ts";
 import type { NamedThread } from "../thread.ts";
@@ -16,13 +17,18 @@ export type Keeping = "run" | "history" | "nothing";
 /** What has to be kept of an action once it has asked for `operation`. */
 export function keepingFor(
   thread: NamedThread,
-  { header, cell }: Transaction,
+  { header, cell, kind, action }: Transaction,
   { type, changesAgents, isLongWait }: Operation,
 ): Keeping {
   if (type === "step" || type === "tool" || type === "receive" || isLongWait) return "run";
   // A one-way or scheduled call has no caller that could repeat it, and its arguments are stored anyway.
   if (isOneWay(thread, cell)) return "run";
-  if (keyOf(header) === undefined) return type === "call" || changesAgents ? "history" : "nothing";
-  const { idempotencyKey, isOrdinaryCall } = fieldsOf(header);
+  const { idempotencyKey, isOrdinaryCall, address } = fieldsOf(header);
+  if (keyOf(header) === undefined) {
+    // Only an action with a history can be cancelled, and an action that awaits this one may have to do that.
+    const isAwaitedSleep =
+      type === "sleep" && isName(thread.view, address) && !kind.reads?.has(action);
+    return type === "call" || changesAgents || isAwaitedSleep ? "history" : "nothing";
+  }
   return idempotencyKey === undefined || isOrdinaryCall ? "history" : "run";
 }

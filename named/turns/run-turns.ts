@@ -18,6 +18,7 @@ import {
 import { type ChildRequest, requestOf } from "../runs/child-protocol.ts";
 import { updateRuns } from "../runs/endings/run-ending.ts";
 import { deadLetterSignals } from "../runs/endings/signal-ending.ts";
+import { isSpentKey, spentKeyError, spentKeyOf } from "../runs/endings/spent-keys.ts";
 import type { CustodyLog } from "../runs/ordinary/custody-log.ts";
 import { lostHistoryError } from "../runs/ordinary/rerun-errors.ts";
 import { Run, type RunParts } from "../runs/run.ts";
@@ -94,9 +95,17 @@ export class RunTurns {
       if (dueOf(transaction.schedule) > wallNowMs(cell.clock)) return NO_RUN;
       if (this.#parts.suspensions.isMeshStopping) return undefined;
     }
+    // Such a run cannot be replayed for its `catch`, which would compensate with the changed data.
+    const hasDiffered =
+      header.isCommand === true &&
+      own.status === "failed" &&
+      own.errorCode === "MESH_REPLAY_DIFFERS";
     const deletes =
-      action === CANCEL && (own.isCancelled || header.isOutdated) && own !== runs.open;
-    if (deletes && !own.waitingSignals) return this.#delete(transaction, call, own, undefined);
+      action === CANCEL &&
+      (own.isCancelled || header.isOutdated || hasDiffered) &&
+      own !== runs.open;
+    if (deletes && !own.waitingSignals && !hasDiffered)
+      return this.#delete(transaction, call, own, undefined);
     const isMessage = header.run === undefined && !isWake(call);
     const result = isMessage ? this.#answerRepeat(transaction, call, own) : NO_RUN;
     if (result !== NO_RUN) return result;
@@ -107,7 +116,8 @@ export class RunTurns {
       (stored) => {
         if (deletes) {
           deadLetterSignals(this.#parts, transaction, own.id, unreceivedIn(stored.entries));
-          return this.#delete(transaction, call, own, undefined);
+          const mark = hasDiffered ? spentKeyOf(stored, wallNowMs(cell.clock)) : undefined;
+          return this.#delete(transaction, call, own, undefined, mark);
         }
         if (own.status === "finished") return this.#answerFinished(transaction, call, stored);
         const error = header.isJoin && own.status !== "open" && storedErrorOf(stored.call);
@@ -175,6 +185,8 @@ export class RunTurns {
    */
   #answerFinished(transaction: Transaction, call: Call, stored: StoredRun): TurnResult {
     const { activation, cell, header } = transaction;
+    if (isSpentKey(stored.record))
+      return this.#steps.reject(transaction, call, spentKeyError(stored.record, activation.name));
     const result = stored.call?.result;
     if (keyOf(header) === undefined) return this.#delete(transaction, call, stored.record, result);
     return this.#outcomes.read(activation, cell, this.#outcomes.resultOutcome(transaction, result));
@@ -208,8 +220,10 @@ export class RunTurns {
     const { interrupts, thread } = this.#parts;
     // If the call has already cancelled something, run its action even though its caller has timed out.
     const isLate = this.#outcomes.frameKind(cell) === FrameKind.ASK && !cell.isAwaited;
-    if (isLate && interrupts.hasHit(activation, thread.view.overflow.rankOf(cell.slot)))
-      cell.detach(() => {});
+    if (isLate && interrupts.hasHit(activation, thread.view.overflow.rankOf(cell.slot))) {
+      cell.detach();
+      cell.handleAbort(() => {});
+    }
     const retrying = [...(activation.runs?.retrying ?? [])].find(({ isCancelled }) => !isCancelled);
     if (retrying === undefined && !this.#parts.streams.has(activation)) return run();
     const hits = interrupts.hitsInTurn(transaction, call, retrying !== undefined);
@@ -273,13 +287,22 @@ export class RunTurns {
     return runs.open ?? (isDue ? runs.byOrigin.get(originIdOf(activation.name, next)) : undefined);
   }
 
-  #delete(transaction: Transaction, call: Call, record: RunRecord, result: unknown): TurnResult {
+  /** Deletes a run. `next` takes the place of its record. */
+  #delete(
+    transaction: Transaction,
+    call: Call,
+    record: RunRecord,
+    result: unknown,
+    next?: RunRecord,
+  ): TurnResult {
     const { activation } = transaction;
-    new RunRows(this.#parts, transaction).delete(record);
+    const rows = new RunRows(this.#parts, transaction);
+    rows.delete(record);
+    if (next !== undefined) rows.write(next, undefined);
     const { schedule } = transaction;
     const isOwn = originIn(activation, record);
     transaction.schedule = { ...schedule, calls: schedule.calls.filter((each) => !isOwn(each)) };
-    updateRuns(this.#parts, transaction, { id: record.id, staysAbsent: activation.isAbsent });
+    updateRuns(this.#parts, transaction, { id: record.id, next, staysAbsent: activation.isAbsent });
     return this.#outcomes.apply(transaction, call, result);
   }
 

@@ -220,23 +220,6 @@ test("an ordinary action leaves a signal to the workflow behind it", async () =>
   expect([await paid, await job.result()]).toEqual(["paid", "yes"]);
 });
 
-test.each([
-  ["the server's", (mesh) => mesh.get("job", "a").work()],
-  ["a client's", asClient],
-])("an interrupting call cancels %s action once its open call has ended", async (_, call) => {
-  const work = async (ctx) => {
-    const count = await ctx.get(slow, "x").pay();
-    return ctx.sleep(20_000).catch(({ code }) => `${code} after ${count}`);
-  };
-  const { mesh, job, runs } = await start(work, { kinds: { slow } });
-  const outcome = call(mesh);
-  await mesh.advance(100);
-  const cancelled = job.cancel();
-  await mesh.advance(2000);
-  expect([await outcome, await cancelled]).toEqual(Array(2).fill("MESH_CANCELLED after 1"));
-  expect(await runs()).toEqual([]);
-});
-
 test("the results of an ordinary action's calls have no limit in all", async () => {
   const work = async (ctx) => {
     let length = 0;

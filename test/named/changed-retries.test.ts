@@ -166,3 +166,32 @@ test.each([
   await mesh.advance(100);
   expect(payments).toBe(2 + letters);
 });
+
+test("one cancel ends a retry that has differed, and its key does not charge again", async () => {
+  const charges = [];
+  const cart = defineKind({
+    state: () => ({ total: 10 }),
+    actions: {
+      grow: (ctx) => void grow(ctx.state),
+      async checkOut(ctx) {
+        await ctx.step("charge", ({ id }) => charges.push([id, ctx.state.total]));
+        await ctx.step("ship", () => charges.length === 1 && refuse("BUSY"));
+      },
+    },
+  });
+  await using mesh = await testMesh({ kinds: { cart }, log: "silent" });
+  const checkOut = (idempotencyKey) => mesh.get("cart", "a", { idempotencyKey }).checkOut();
+  await expect(checkOut("k")).rejects.toMatchObject({ code: "BUSY" });
+  await mesh.get("cart", "a").grow();
+  await expect(checkOut("k")).rejects.toMatchObject({ code: "MESH_REPLAY_DIFFERS" });
+  const [{ agent, id }] = await mesh.named.runs.list();
+  await mesh.named.runs.cancel(agent, id);
+  await mesh.advance(1000);
+  expect([await mesh.named.runs.list(), await mesh.deadLetters.list()]).toEqual([[], []]);
+
+  await mesh.crash();
+  await expect(checkOut("k")).rejects.toThrow("use a new idempotencyKey");
+  await checkOut("other");
+  expect(charges.map(([, total]) => total)).toEqual([10, 910]);
+  expect(charges[1][0]).not.toBe(charges[0][0]);
+});

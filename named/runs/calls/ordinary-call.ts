@@ -1,19 +1,23 @@
 /** A call of a named agent's action that is no child: its caller was an ordinary action, or has not awaited it. */
 import type { KeptAskOptions } from "../../../actors/messaging/ask-sender.ts";
+import { DEFAULT_PRIORITY } from "../../../actors/sending/fast-sender.ts";
 import type { AskOptions } from "../../../api/actor/context.ts";
-import { MeshError } from "../../../api/actor/errors.ts";
+import { MeshError, UndeliverableError } from "../../../api/actor/errors.ts";
 import type { Answer } from "../../../api/actor/result.ts";
 import { actionOf, agentOf, argumentsOf, type Call, resultOf } from "../../../api/named/call.ts";
 import { callOf, fieldsOf, headerOf, withoutHeader } from "../../calls/call-header.ts";
+import { CALL_TIMEOUT_MS } from "../../calls/calls.ts";
 import { fetchedAnswer, largeReplyOf } from "../../calls/large-results.ts";
 import type { Wait } from "../operation.ts";
 import type { Run, RunParts } from "../run.ts";
 import type { Entry } from "../stored/records.ts";
+import { OpenCall } from "./open-call.ts";
 import { outlastTrouble } from "./trouble-retries.ts";
 
 /**
- * Sends the call so that it takes effect once, also if its action runs again. Resolves with the agent's reply. Rejects
- * with the agent's error, as `ctx.ask` does, or with MESH_CALL_UNCERTAIN.
+ * Sends the call so that it takes effect once, also if its action runs again. Resolves with the agent's reply, also if
+ * the call has finished although it was stopped. Rejects with the agent's error, as `ctx.ask` does, or with
+ * MESH_CALL_UNCERTAIN.
  */
 export async function ordinaryCall(
   parts: RunParts,
@@ -21,27 +25,44 @@ export async function ordinaryCall(
   wait: Wait,
   target: number,
   call: Call,
-  options: AskOptions,
+  { signal, timeoutMs = CALL_TIMEOUT_MS, priority = DEFAULT_PRIORITY }: AskOptions,
 ): Promise<unknown> {
-  const { transaction, custodyLog } = run;
+  const { transaction, custodyLog, ordinaryCalls } = run;
   const { cell } = transaction;
   const entry = wait.entry as Entry;
+  const wasSent = custodyLog?.hasSent(entry) === true;
+  const isRepeat = wasSent || (run.isRepeating && run.writesRows);
+  if (!isRepeat) signal?.throwIfAborted();
+  const open = new OpenCall(Number(isRepeat));
+  const stop = (): void => open.stop();
+  const isKeyed = !wasSent && run.writesRows;
+  const kept: KeptAskOptions = {
+    onOpen: isKeyed ? undefined : (id) => custodyLog?.noteAsk(entry, id),
+    onSent: (recall) => open.onSent(recall),
+    timeoutMs,
+    priority,
+  };
+  signal?.addEventListener("abort", stop, { once: true });
   transaction.waits.open++;
-  run.ordinaryCalls++;
+  ordinaryCalls.add(open);
   try {
-    let answer: Answer;
-    if (custodyLog?.hasSent(entry)) answer = await custodyLog.answerTo(entry, cell, options);
-    else if (run.writesRows) return await keyedCall(parts, run, wait, target, call, options);
-    else {
-      const onOpen = (id: number): void => custodyLog?.noteAsk(entry, id);
-      const kept: KeptAskOptions = { onOpen, ...options };
-      answer = await parts.largeArguments.ask(cell, target, call, kept);
-    }
+    if (isKeyed) return await keyedCall(parts, run, wait, target, call, kept);
+    const answer = await (wasSent
+      ? custodyLog.answerTo(entry, cell, timeoutMs)
+      : parts.largeArguments.ask(cell, target, call, kept));
     const reply = replyIn(parts, wait, target, call, answer);
     return reply instanceof Promise ? await reply : reply;
+  } catch (error) {
+    if (!open.isStopped) throw error;
+    entry.isUnchanged ||= error instanceof UndeliverableError;
+    if (!entry.isUnchanged) throw error;
+    if (!open.isInterrupted) throw signal?.reason;
+    return new Promise(() => {});
   } finally {
-    run.ordinaryCalls--;
+    signal?.removeEventListener("abort", stop);
+    ordinaryCalls.delete(open);
     transaction.endWait();
+    if (open.isInterrupted) run.continueSoon();
   }
 }
 

@@ -5,7 +5,6 @@
 import type { AgentCell } from "../../../actors/cell/cell.ts";
 import type { SentAnswer } from "../../../actors/messaging/reply-router.ts";
 import { deadlineAfter } from "../../../actors/sending/send-options.ts";
-import type { AskOptions } from "../../../api/actor/context.ts";
 import type { Answer } from "../../../api/actor/result.ts";
 import { CUSTODY_MIN_SLOT_BYTES, SLOT_AUX } from "../../../mailbox/layout.ts";
 import { FULL } from "../../../mailbox/ring.ts";
@@ -124,19 +123,13 @@ export class CustodyLog {
   }
 
   /** Waits for the answer to the ask that an earlier attempt {@link hasSent}. Settles as `ctx.ask` does. */
-  async answerTo(
-    { position }: Entry,
-    { self }: AgentCell,
-    { timeoutMs, signal }: AskOptions,
-  ): Promise<Answer> {
+  async answerTo({ position }: Entry, { self }: AgentCell, timeoutMs: number): Promise<Answer> {
     const { thread, codec } = this.#parts;
     const { replyRouter, context, view } = thread;
     const ask = this.#asks[position];
-    signal?.throwIfAborted();
     const { promise, resolve, reject } = new Deferred<Answer>();
     const deadlineMs = deadlineAfter(context.nowMs, timeoutMs);
     const id = replyRouter.asks.open(self, -1, context.nowMs, deadlineMs, resolve, reject);
-    if (signal !== undefined) replyRouter.asks.abortWith(id, signal);
     ask.waitingId = id;
     if (ask.answerSlot !== 0) {
       const { subject: agent, bytes } = noteIn(view.custody, ask.answerSlot);

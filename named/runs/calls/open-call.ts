@@ -1,0 +1,29 @@
+/** Stops a call of an ordinary action. Its caller still waits for the answer, so that it knows whether the call had an effect. */
+export class OpenCall {
+  /** Whether the action's cancellation has stopped it, and so will reject its `await`. */
+  isInterrupted = false;
+  isStopped = false;
+  #recall: (() => void) | undefined;
+  #copies: number;
+
+  /** `earlierCopies` is the number of times that earlier attempts may have sent the call. */
+  constructor(earlierCopies: number) {
+    this.#copies = earlierCopies;
+  }
+
+  /** Only the first copy is recalled. Dropping a later one would hide that the first has had its effect. */
+  onSent(recall: () => void): void {
+    this.#recall = this.#copies++ === 0 ? recall : undefined;
+    if (this.isStopped) this.#recall?.();
+  }
+
+  stop(): void {
+    if (!this.isStopped) this.#recall?.();
+    this.isStopped = true;
+  }
+
+  interrupt(): void {
+    this.isInterrupted = true;
+    this.stop();
+  }
+}

@@ -1,0 +1,91 @@
+// An ordinary action that awaits calls is cancelled like a run, and learns whether each call had an effect.
+import { describe, expect, test } from "vitest";
+import { defineKind } from "../../dist/index.js";
+import { account, start } from "../support/runs.ts";
+
+const hotel = defineKind({
+  state: () => ({ booked: 0 }),
+  actions: {
+    book: (ctx) => ctx.sleep(2000).then(() => ++ctx.state.booked),
+    insist: (ctx) =>
+      ctx
+        .sleep(2000)
+        .catch(() => {})
+        .then(() => ++ctx.state.booked),
+    rest: (ctx) => ctx.sleep(5000),
+    booked: (ctx) => ctx.state.booked,
+  },
+});
+
+const trip = (book) => async (ctx) => {
+  await ctx.get(account, "b").debit(30);
+  try {
+    await book(ctx);
+    return "booked";
+  } catch (error) {
+    await ctx.get(account, "b").debit(-30);
+    return error.code ?? error.name;
+  }
+};
+
+const TICKET = { session: "tab", number: 1, settled: 0 };
+const CALLERS = {
+  directly: (mesh, signal) => mesh.get("job", "a", { signal }).work(),
+  "by a client": (mesh, signal) =>
+    mesh.named.port.call("job", "a", "work", [], { signal }, { ticket: TICKET }),
+};
+const STOPS = {
+  "its caller's abort": (_, abort) => abort.abort(),
+  "an interrupting call": (mesh) => void mesh.get("job", "a").cancel(),
+};
+const BOOKINGS = {
+  call: (ctx) => ctx.get(hotel, "h").book(),
+  "call with ctx.signal": (ctx) => ctx.get(hotel, "h", { signal: ctx.signal }).book(),
+  task: (ctx) => ctx.delegate(hotel).book(),
+  sleep: (ctx) => ctx.sleep(2000),
+};
+
+describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (caller) => {
+  /** The action's result, the balance and the bookings, if `stop` comes after 500 ms. */
+  async function stopped(book, stop, { isHotelBusy = false, workers = 2 } = {}) {
+    const { mesh, job, balance, runs } = await start(trip(book), { kinds: { hotel }, workers });
+    await mesh.get("hotel", "h").booked();
+    if (isHotelBusy) await mesh.get("hotel", "h", { oneWay: true }).rest();
+    const abort = new AbortController();
+    CALLERS[caller](mesh, abort.signal).catch(() => {});
+    await mesh.advance(500);
+    stop(mesh, abort);
+    await mesh.advance(500);
+    const outcome = [await job.result(), await balance()];
+    await mesh.advance(10_000);
+    expect([await runs(), await mesh.deadLetters.list()]).toEqual([[], []]);
+    return [...outcome, await mesh.get("hotel", "h").booked()];
+  }
+
+  describe.each(Object.keys(STOPS))("and stopped by %s", (way) => {
+    test.each(Object.keys(BOOKINGS))("cancels its %s, and compensates", async (name) => {
+      expect(await stopped(BOOKINGS[name], STOPS[way])).toEqual(["MESH_CANCELLED", 100, 0]);
+    });
+
+    test.each([1, 2])("drops a call that has not begun, with %i workers", async (workers) => {
+      const outcome = await stopped(BOOKINGS.call, STOPS[way], { isHotelBusy: true, workers });
+      expect(outcome).toEqual(["MESH_CANCELLED", 100, 0]);
+    });
+
+    test("gets the result of a call that has finished anyway", async () => {
+      const insist = (ctx) => ctx.get(hotel, "h").insist();
+      expect(await stopped(insist, STOPS[way])).toEqual(["booked", 70, 1]);
+    });
+  });
+
+  test.each([
+    ["book", false, ["gave up", 100, 0]],
+    ["book", true, ["gave up", 100, 0]],
+    ["insist", false, ["booked", 70, 1]],
+  ])("aborts %s by the call's own signal; busy: %s", async (action, isHotelBusy, expected) => {
+    const own = new AbortController();
+    const book = (ctx) => ctx.get(hotel, "h", { signal: own.signal })[action]();
+    const stop = () => own.abort({ code: "gave up" });
+    expect(await stopped(book, stop, { isHotelBusy })).toEqual(expected);
+  });
+});
