@@ -55,22 +55,42 @@ function tooDeep(maxDepth: number): ValueProblem {
  * instance lacks, which only a decoder with `takesGetters` accepts. Throws {@link ValueProblem}.
  */
 export function encodeValue(value: unknown, maxDepth: number, marksGetters = false): string {
+  return textOfValue(value, maxDepth, marksGetters ? checkedLostGetters : checkClass);
+}
+
+/** Throws {@link ValueProblem} for an object that cannot be sent, and returns the getters to name in its copy. */
+type ClassCheck = (value: object) => object | undefined;
+
+function checkClass(value: object): undefined {
+  if (Object.getPrototypeOf(value) === Object.prototype) return;
+  const problem = valueClassProblem(value);
+  if (problem !== undefined) throw new ValueProblem(problem);
+}
+
+function checkedLostGetters(value: object): object | undefined {
+  checkClass(value);
+  const isPlain = Object.getPrototypeOf(value) === Object.prototype;
+  return isPlain ? lossOf(value)?.members : lostGettersOf(value);
+}
+
+/** Like {@link encodeValue}. A text that is only compared needs no `check`, which keeps the checks out of its bundle. */
+export function textOfValue(value: unknown, maxDepth: number, check?: ClassCheck): string {
   // Fast path: most results and argument lists are a scalar or a flat list of scalars.
   if (isScalar(value) || (isDense(value) && value.every(isScalar))) return JSON.stringify(value);
-  return JSON.stringify(new Encoder(maxDepth, marksGetters).value(value));
+  return JSON.stringify(new Encoder(maxDepth, check).value(value));
 }
 
 class Encoder {
   readonly #maxDepth: number;
-  readonly #marksGetters: boolean;
+  readonly #check: ClassCheck | undefined;
   /** Objects are numbered in the order in which they end. One that has not ended has −1. */
   #numbers: Map<object, number> | undefined;
   #count = 0;
   #depth = 0;
 
-  constructor(maxDepth: number, marksGetters: boolean) {
+  constructor(maxDepth: number, check: ClassCheck | undefined) {
     this.#maxDepth = maxDepth;
-    this.#marksGetters = marksGetters;
+    this.#check = check;
   }
 
   value(value: unknown): unknown {
@@ -120,15 +140,11 @@ class Encoder {
       while (!ERROR.test(base.constructor.name)) base = Object.getPrototypeOf(base);
       return tagged(base.constructor.name, this.#pairs(value, [...keys]));
     }
-    const isPlain = Object.getPrototypeOf(value) === Object.prototype;
-    const problem = isPlain ? undefined : valueClassProblem(value);
-    if (problem !== undefined) throw new ValueProblem(problem);
+    const lost = this.#check?.(value);
     const type = Object.prototype.toString.call(value).slice(8, -1);
     switch (type) {
       case "Object": {
         const keys = Object.keys(value);
-        const lost =
-          this.#marksGetters && (isPlain ? lossOf(value)?.members : lostGettersOf(value));
         if (lost)
           return tagged("Instance", [Object.keys(lost).join(), ...this.#pairs(value, keys)]);
         if (keys.includes("$") || keys.includes("__proto__"))

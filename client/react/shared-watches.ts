@@ -1,6 +1,6 @@
 import type { Watch, WatchOptions } from "../../api/named/watches.ts";
 import { MAX_CLIENT_DEPTH } from "../../api/protocol/client-frames.ts";
-import { encodeValue } from "../../api/protocol/json-values.ts";
+import { textOfValue } from "../../api/protocol/json-values.ts";
 import type { MeshClient } from "../mesh/api.ts";
 import { RefusalRetry } from "./refusal-retry.ts";
 
@@ -38,7 +38,7 @@ export interface WatchStore {
 /** Equal for the values that the server cannot tell apart. One that cannot be sent fails when it is used. */
 export function idOf(value: unknown): string {
   try {
-    return encodeValue(value, MAX_CLIENT_DEPTH);
+    return textOfValue(value, MAX_CLIENT_DEPTH);
   } catch (error) {
     return String(error);
   }
