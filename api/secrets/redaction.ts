@@ -35,7 +35,7 @@ const PUBLIC_HEADER = /^(?:accept|content-|host$|user-agent$|connection$|idempot
 export function sentFieldsOf(error: object): readonly string[] {
   if ("requestBodyValues" in error) return ["requestBodyValues"];
   if ("sql" in error) return ["sql", "parameters", "bindings"];
-  return "query" in error && "params" in error ? ["query", "params"] : [];
+  return "query" in error && Array.isArray(read(error, "params")) ? ["query", "params"] : [];
 }
 
 /** A URL without its login, query and fragment, and without a key in its path, as webhooks have. */

@@ -2,12 +2,16 @@ import { expect, test, vi } from "vitest";
 import { signal } from "../../dist/index.js";
 import { start } from "../support/runs.ts";
 
-/** Holds back a method of the store until the returned function is called. */
+/** Holds back the store's reads of `job:a` until the returned function is called. */
 function hold(store, method) {
   const original = store[method].bind(store);
   let release = () => {};
   const released = new Promise<void>((resolve) => (release = resolve));
-  vi.spyOn(store, method).mockImplementation((...args) => released.then(() => original(...args)));
+  vi.spyOn(store, method).mockImplementation((...args) =>
+    JSON.stringify(args).includes("job:a")
+      ? released.then(() => original(...args))
+      : original(...args),
+  );
   return release;
 }
 

@@ -99,6 +99,8 @@ describe("the error of a step", () => {
       options: { headers: ["Name", "Age"], strict: true },
       request: { id: 7, amount: 500 },
       config: "eu",
+      query: "shoes",
+      params: { id: 3 },
       url: "https://pay.test/confirm?session=abc123456",
     };
     const { first, replayed } = await seenBy(async (ctx) => ({
