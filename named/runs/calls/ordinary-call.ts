@@ -31,7 +31,7 @@ export async function ordinaryCall(
   const { cell } = transaction;
   const entry = wait.entry as Entry;
   const wasSent = custodyLog?.hasSent(entry) === true;
-  const isRepeat = wasSent || (run.isRepeating && run.writesRows);
+  const isRepeat = wasSent || (run.writesRows && run.stored?.entries.includes(entry) === true);
   if (!isRepeat) signal?.throwIfAborted();
   const open = new OpenCall(Number(isRepeat));
   const stop = (): void => open.stop();

@@ -20,6 +20,7 @@ import { keyOf, originOfCall } from "../stored/kept-runs.ts";
 import { signalsText } from "../wait-labels.ts";
 import { openRunOf } from "./interrupts.ts";
 import { answerWaiting, entriesOf, readCall, type WaitingCall } from "./waiting-calls.ts";
+import { idleUntilMsOf } from "./wake-times.ts";
 
 /**
  * A call is answered this share of its timeout early, and at most `MAX_EARLY_MS`, so that the answer reaches the caller
@@ -34,7 +35,8 @@ const MAX_REPEATS = 64;
 
 /** Says what an idle run waits for, as the end of a sentence about its agent. Undefined unless the run is idle. */
 export function whyBlocked(run: Run): string | undefined {
-  const { idleUntilMs, awaitedSignals, transaction } = run;
+  const { awaitedSignals, transaction } = run;
+  const idleUntilMs = idleUntilMsOf(run);
   if (idleUntilMs === undefined) return undefined;
   const wait =
     awaitedSignals.length > 0
@@ -78,7 +80,7 @@ export class BlockedCalls {
   hasOnlyRepeats(activation: Activation): boolean {
     const { thread } = this.#parts;
     const run = openRunOf(activation);
-    if (run?.idleUntilMs === undefined) return false;
+    if (run === undefined || idleUntilMsOf(run) === undefined) return false;
     return entriesOf(thread, activation.row).every((entry) => {
       const call = readCall(thread, entry);
       return call !== undefined && this.#isRepeat(run, call);
@@ -184,7 +186,8 @@ export class BlockedCalls {
   /** The reply for a call that cannot begin in time. Undefined for a call that is left to its caller's timer. */
   #timeoutOf(run: Run, slot: number, { message, origin }: WaitingCall): ErrorReply | undefined {
     const { view, ports, plan } = this.#parts.thread;
-    const { transaction, idleUntilMs = 0 } = run;
+    const { transaction } = run;
+    const idleUntilMs = idleUntilMsOf(run) ?? 0;
     const { activation, kind } = transaction;
     const call = withoutHeader(message);
     const action = actionOf(call) as string;

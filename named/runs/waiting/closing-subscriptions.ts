@@ -8,6 +8,7 @@ import { UNSUBSCRIBE } from "../../events/notices.ts";
 import type { NamedThread } from "../../thread.ts";
 import { openRunOf } from "./interrupts.ts";
 import { answerWaiting, entriesOf, readCall, type WaitingCall } from "./waiting-calls.ts";
+import { idleUntilMsOf } from "./wake-times.ts";
 
 /** How long `close()` waits behind a run that sleeps, or awaits a signal or a child, ms. */
 const CLOSE_WAIT_MS = 2000;
@@ -41,7 +42,7 @@ export class ClosingSubscriptions {
       .filter(isAwaitedClose);
     if (calls.length === 0) return;
     const run = openRunOf(activation);
-    if (run === undefined || (run.idleUntilMs === undefined && run.children.openAsks === 0)) {
+    if (run === undefined || (idleUntilMsOf(run) === undefined && run.children.openAsks === 0)) {
       this.watch(activation);
       return;
     }
