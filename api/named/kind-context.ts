@@ -329,8 +329,8 @@ export interface KindContext<
    * Resolves after a delay in ms or at a Date, and at once if that has passed. Rejects at the call's deadline, or if the
    * call's run is cancelled.
    *
-   * Other calls to this agent wait meanwhile, except reads, subscriptions, signals and cancellations. A sleep of a
-   * minute or more makes the call a run, which stores the time at which the sleep ends, and is unloaded meanwhile.
+   * Other calls to this agent wait meanwhile, except reads, subscriptions, signals and cancellations. A workflow
+   * stores the time at which the sleep ends, and is unloaded during a long sleep.
    *
    * @example
    * await ctx.sleep(60_000);

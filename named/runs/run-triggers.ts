@@ -14,21 +14,30 @@ import { keyOf } from "./stored/kept-runs.ts";
  */
 export type Keeping = "run" | "history" | "nothing";
 
-/** What has to be kept of an action once it has asked for `operation`. */
+/** What has to be kept of an action once it has asked for `operation`. `isKept` is true if it already has a history. */
 export function keepingFor(
   thread: NamedThread,
-  { header, cell, kind, action }: Transaction,
-  { type, changesAgents, isLongWait }: Operation,
+  transaction: Transaction,
+  operation: Operation,
+  isKept: boolean,
 ): Keeping {
-  if (type === "step" || type === "tool" || type === "receive" || isLongWait) return "run";
+  const { type, isLongWait } = operation;
+  if (type === "step" || type === "tool" || type === "receive") return "run";
   // A one-way or scheduled call has no caller that could repeat it, and its arguments are stored anyway.
-  if (isOneWay(thread, cell)) return "run";
-  const { idempotencyKey, isOrdinaryCall, address } = fieldsOf(header);
-  if (keyOf(header) === undefined) {
-    // Only an action with a history can be cancelled, and an action that awaits this one may have to do that.
-    const isAwaitedSleep =
-      type === "sleep" && isName(thread.view, address) && !kind.reads?.has(action);
-    return type === "call" || changesAgents || isAwaitedSleep ? "history" : "nothing";
-  }
-  return idempotencyKey === undefined || isOrdinaryCall ? "history" : "run";
+  if (isOneWay(thread, transaction.cell)) return "run";
+  const { idempotencyKey, isOrdinaryCall } = fieldsOf(transaction.header);
+  if (idempotencyKey !== undefined && !isOrdinaryCall) return "run";
+  // A direct call that only sleeps has nothing to finish, and its caller's timeout frees its agent.
+  if (!isKept && !needsHistory(thread, transaction, operation)) return "nothing";
+  return isLongWait ? "run" : "history";
+}
+
+function needsHistory(
+  { view }: NamedThread,
+  { header, kind, action }: Transaction,
+  { type, changesAgents }: Operation,
+): boolean {
+  if (keyOf(header) !== undefined || type === "call" || changesAgents) return true;
+  // Only an action with a history can be cancelled, and an action that awaits this one may have to do that.
+  return type === "sleep" && isName(view, fieldsOf(header).address) && !kind.reads?.has(action);
 }

@@ -229,3 +229,9 @@ test("the results of an ordinary action's calls have no limit in all", async () 
   const { job } = await start(work, { kinds: { slow } });
   expect(await job.work()).toBe(70_000_000);
 });
+
+test("a direct call that only sleeps is no run, so its timeout frees the agent", async () => {
+  const { get, job, runs } = await start((ctx) => ctx.sleep(120_000).then(() => "slept"));
+  await expect(get({ timeoutMs: 500 }).work()).rejects.toMatchObject({ code: "MESH_TIMEOUT" });
+  expect([await job.peek(), await runs()]).toEqual(["none", []]);
+});

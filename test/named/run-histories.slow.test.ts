@@ -54,6 +54,11 @@ test.each([
   await mesh.advance(100);
   await job.add();
   await mesh.advance(10_000);
+  expect(sent).toEqual(["a", "b"]);
+  // The queue was read before a finished step, so an operator has to accept its change.
+  const [{ agent, id }] = await mesh.named.runs.list({ status: "failed" });
+  await mesh.named.runs.replay(agent, id);
+  await mesh.advance(10_000);
   expect(sent).toEqual(expected ?? ["a", "b", "b", "c"]);
   expect(mesh.deadLetters.list()).toHaveLength(expected ? 1 : 0);
 });
