@@ -179,6 +179,9 @@ describe("a retry after other calls", () => {
     isDown = false;
     await mesh.crash();
     await mesh.deadLetters.replayAll();
+    await mesh.advance(1000);
+    // Even an operator who accepts a changed field must not get it overwritten.
+    for (const { agent, id } of await runs()) await mesh.named.runs.replay(agent, id);
     await mesh.advance(700_000);
     expect(log.filter((name) => name === "pay")).toHaveLength(1);
     return { ...(await job.look()), error: (await runs())[0]?.error };

@@ -9,9 +9,9 @@ import { callOf, fieldsOf, headerOf, withoutHeader } from "../../calls/call-head
 import { CALL_TIMEOUT_MS } from "../../calls/calls.ts";
 import { fetchedAnswer, largeReplyOf } from "../../calls/large-results.ts";
 import type { Wait } from "../operation.ts";
+import { OpenCall } from "../ordinary/open-call.ts";
 import type { Run, RunParts } from "../run.ts";
 import type { Entry } from "../stored/records.ts";
-import { OpenCall } from "./open-call.ts";
 import { outlastTrouble } from "./trouble-retries.ts";
 
 /**
