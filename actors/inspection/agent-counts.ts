@@ -37,7 +37,7 @@ export function countAgents(view: ThreadView, from: number, to: number): AgentCo
   return { total, active, degraded, quarantined, offline: total - active - quarantined };
 }
 
-/** Counts the agents of the mesh for which a circuit breaker refuses traffic. */
+/** Counts the agents of the mesh that operations and tasks skip because of a circuit breaker. */
 export function countIsolated(view: ThreadView): number {
   const { routes, topology } = view;
   if (routes.isClear) return 0;

@@ -10,6 +10,7 @@ export const DeadLetterCode = {
   UNDECODABLE: 7,
   MESH_STOPPING: 8,
   CAPABILITY: 9,
+  /** It would have entered or left a region whose breaker is held open because of a threat. */
   CIRCUIT_OPEN: 10,
   VOLATILE: 11,
   UNTRUSTED: 12,

@@ -1,10 +1,5 @@
 import type { Priority } from "../../api/actor/context.ts";
-import {
-  CIRCUIT_MARKS,
-  isBlockedByBreaker,
-  isSealed,
-  RouteMark,
-} from "../../coordination/routing/routes.ts";
+import { isSealed, RouteMark, SEAL_MARKS } from "../../coordination/routing/routes.ts";
 import { FloodGate } from "../../coordination/safeguards/flood-gate.ts";
 import { UrgentShare } from "../../coordination/safeguards/urgent-share.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
@@ -101,19 +96,17 @@ export class LoadShedder {
   /** Like {@link blockingCode} for a message, but counts no refusal. */
   isBarred(source: number, target: number, priority: number): boolean {
     const { routes, topology } = this.#thread.view;
-    return (
-      this.isRevoked(source) ||
-      isSealed(routes, topology, source, target) ||
-      (priority < 3 && isBlockedByBreaker(routes, topology, source, target))
-    );
+    return this.isRevoked(source) || isSealed(routes, topology, source, target, priority);
   }
 
   /** The reason for refusing an ask, for the caller's error message. */
   refusalOf(source: number, target: number): string {
     const { routes, topology } = this.#thread.view;
     if (this.isRevoked(source)) return "its sender is not trusted";
-    if ((routes.marks[routes.homeOf(target)] & CIRCUIT_MARKS) !== 0) return "its circuit is open";
-    if (isSealed(routes, topology, source, target)) return "its sender is isolated";
+    if (isSealed(routes, topology, source, target, 0))
+      return (routes.marks[routes.homeOf(target)] & SEAL_MARKS) !== 0
+        ? "it is isolated because of a threat"
+        : "its sender is isolated";
     return "its mailbox is full, or there is a flood of messages";
   }
 }

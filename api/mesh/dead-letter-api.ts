@@ -88,7 +88,7 @@ export interface DeadLetters {
    * On several nodes, a replay that is not confirmed within a minute rejects with MESH_CALL_UNCERTAIN, and continues.
    *
    * A durable letter is sent from outside the mesh, with its priority and without a TTL. If it is refused at once, for
-   * example by an open breaker, the result is false and the letter stays; if it dies later, it becomes a new letter. A
+   * example by a full mailbox, the result is false and the letter stays; if it dies later, it becomes a new letter. A
    * letter that cannot be decoded, or was for a spawned child of an earlier run, cannot be replayed.
    */
   replay(id: number, node?: string): Promise<boolean>;

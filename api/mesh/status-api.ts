@@ -74,7 +74,7 @@ export interface MeshStatus extends BacklogStatus {
    */
   readonly openCircuits?: OpenCircuits;
   /**
-   * Number of agents for which circuit breakers refuse traffic; absent if there are none. They still count as active.
+   * Number of agents that operations and tasks skip because of a circuit breaker; absent if there are none. They still count as active.
    */
   readonly isolatedAgents?: number;
   /**

@@ -41,15 +41,15 @@ export interface CircuitEvent extends CircuitBreakerMessage {
 }
 
 /**
- * The circuit breakers of a mesh. They keep traffic from failing clusters and sectors.
+ * The circuit breakers of a mesh. They keep operations and tasks away from failing clusters and sectors. Tells and
+ * asks still reach the agents there, unless the breaker is held open because of a threat.
  *
  * These count as failures: a handler or `init` that failed, a worker's death (for the agent that caused it), an ask
  * unanswered for twice the time that the agent needs, three missed heartbeats, a changed context, and an operation that
  * over half of a cluster's addressed agents did not answer. Kills by an operator, waits for a busy worker, and the
  * silence of frozen agents and of people do not.
  *
- * An OPEN breaker still lets through what was sent before it opened, and traffic inside its region, which includes the
- * agents' children. Its probe is a priority-3 message that calls the behavior's `probe`, never `receive`. It goes to up
+ * An OPEN breaker's probe is a priority-3 message that calls the behavior's `probe`, never `receive`. It goes to up
  * to 3 agents of a cluster, or to one in each of up to 30 clusters or sectors, and half must answer within 5 s.
  * HALF_OPEN tolerates a tenth of the threshold, so a cluster reopens at its first failure.
  *

@@ -16,7 +16,7 @@ export type HealProblem =
   | "given-up"
   /** A cluster's agents are supervised by another cluster's lead. */
   | "adopted"
-  /** A circuit breaker is blocking traffic. */
+  /** A circuit breaker keeps operations and tasks away. */
   | "circuit-open"
   /** A message that killed its worker too often is held as a dead letter. */
   | "poison-held";

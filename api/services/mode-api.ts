@@ -12,7 +12,7 @@ export interface ModeStatus {
   readonly sinceMs: number;
   /** Share of the agents that are active, as of the last check. */
   readonly activeRate: number;
-  /** Share of the agents for which circuit breakers refuse traffic, as of the last check; absent when it is 0. */
+  /** Share of the agents that are behind open circuit breakers, as of the last check; absent when it is 0. */
   readonly isolatedRate?: number;
   /** Agents whose device or service is down. They lower `activeRate`, but do not restrict the mode. Absent when 0. */
   readonly unreachable?: number;

@@ -271,7 +271,7 @@ function checkWhole(
     return { step, state: isMostlyDown ? "attention" : "ok", found };
   }
   const proposals = [
-    isolation(target, target, "traffic leaves the sector until its cause is known"),
+    isolation(target, target, "operations and tasks skip the sector until its cause is known"),
     { ...recovery(target, "only when its cause is gone"), person: true },
   ];
   const cause =

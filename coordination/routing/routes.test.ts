@@ -2,7 +2,6 @@ import { beforeEach, expect, test } from "vitest";
 import { createTopology } from "../topology/topology.ts";
 import {
   CIRCUIT_MARKS,
-  isBlockedByBreaker,
   isSealed,
   RouteMark,
   RouteMarks,
@@ -159,53 +158,30 @@ test("every thread reads the mode", () => {
   expect(elsewhere.mode).toBe(3);
 });
 
-test("a circuit isolates its agents, which can still reach each other", () => {
-  const outside = topology.orchestrator;
-  const shut = (target: number): boolean[] =>
-    [outside, 0, 3, 6].map((source) => isBlockedByBreaker(elsewhere, topology, source, target));
-  expect(shut(1)).toEqual([false, false, false, false]);
-  table.setCircuit({ level: "cluster", index: 0 }, "OPEN", 0, 10);
-  expect(shut(1)).toEqual([true, false, true, true]);
-  table.setCircuit({ level: "sector", index: 0 }, "OPEN", 0, 10);
-  table.setCircuit({ level: "cluster", index: 0 }, "CLOSED", 0, 10);
-  expect(shut(1)).toEqual([true, false, false, true]);
-  table.setCircuit({ level: "sector", index: 0 }, "CLOSED", 0, 10);
-  table.setCircuit({ level: "global", index: 0 }, "OPEN", 0, 10);
-  expect(shut(1)).toEqual([true, false, false, false]);
-});
-
-test("children share the circuits of the agent they descend from, and count as inside them", () => {
+test("children share the circuits of the agent they descend from", () => {
   const [child, grandchild, stranger] = [0, 1, 2].map((place) => topology.spawnBase + place);
   marks.setParent(child, 4);
   marks.setParent(grandchild, child);
   marks.setParent(stranger, 7);
-  const { orchestrator } = topology;
-  const shut = (target: number): boolean[] =>
-    [orchestrator, 3, child, grandchild, 0, stranger].map((source) =>
-      isBlockedByBreaker(elsewhere, topology, source, target),
-    );
   table.setCircuit({ level: "cluster", index: 1 }, "OPEN", 0, 10);
-  for (const inside of [3, 4, child, grandchild])
-    expect(shut(inside)).toEqual([true, false, false, false, true, true]);
-  expect(shut(stranger)).not.toContain(true);
   const routable = (): boolean[] =>
     [child, grandchild, stranger].map((row) => elsewhere.isRoutable(row));
   expect(routable()).toEqual([false, false, true]);
   table.setCircuit({ level: "sector", index: 0 }, "OPEN", 0, 10);
   table.setCircuit({ level: "cluster", index: 1 }, "CLOSED", 0, 10);
-  expect(shut(grandchild)).toEqual([true, false, false, false, false, true]);
+  expect(routable()).toEqual([false, false, true]);
   table.setCircuit({ level: "sector", index: 0 }, "CLOSED", 0, 10);
   expect(routable()).toEqual([true, true, true]);
 });
 
-test("a sealed scope exchanges nothing with outside agents; main can reach it, as far as circuits allow", () => {
+test("a sealed scope exchanges nothing with outside agents; main reaches it only at priority 3", () => {
   const child = topology.spawnBase;
   marks.setParent(child, 0);
   const { orchestrator } = topology;
   const between = (inside: number): boolean[] =>
     [1, 3, 6, orchestrator].flatMap((other) => [
-      isSealed(elsewhere, topology, inside, other),
-      isSealed(elsewhere, topology, other, inside),
+      isSealed(elsewhere, topology, inside, other, 3),
+      isSealed(elsewhere, topology, other, inside, 3),
     ]);
   expect(between(0)).not.toContain(true);
   table.seal({ level: "cluster", index: 0 }, true);
@@ -214,7 +190,10 @@ test("a sealed scope exchanges nothing with outside agents; main can reach it, a
   table.seal({ level: "sector", index: 0 }, true);
   table.seal({ level: "cluster", index: 0 }, false);
   expect(between(0)).toEqual([false, false, false, false, true, true, true, false]);
-  expect(isSealed(elsewhere, topology, 6, 7)).toBe(false);
+  expect(isSealed(elsewhere, topology, 6, 7, 1)).toBe(false);
+  const fromMain = (target: number): boolean =>
+    isSealed(elsewhere, topology, orchestrator, target, 2);
+  expect([0, child, 6].map(fromMain)).toEqual([true, true, false]);
   table.seal({ level: "sector", index: 0 }, false);
   expect(between(child)).not.toContain(true);
 });

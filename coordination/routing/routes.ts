@@ -44,14 +44,15 @@ export const RouteMark = {
 /** The marks that suspend an agent's turns. */
 export const FROZEN_MARKS: number = RouteMark.FROZEN | RouteMark.NAME_FROZEN;
 
-/** The breaker marks, which also block messages addressed directly to the agent. */
+/** The breaker marks. They keep operations and tasks away from an agent, but no tell or ask. */
 export const CIRCUIT_MARKS: number =
   RouteMark.CLUSTER_CIRCUIT | RouteMark.SECTOR_CIRCUIT | RouteMark.GLOBAL_CIRCUIT;
 
 /** The marks for which a sector skips an agent that was already scheduled. */
 export const SKIP_MARKS: number = CIRCUIT_MARKS | RouteMark.REVOKED;
 
-const SEALS = RouteMark.CLUSTER_SEALED | RouteMark.SECTOR_SEALED;
+/** The marks of a region that is isolated because of a threat. */
+export const SEAL_MARKS: number = RouteMark.CLUSTER_SEALED | RouteMark.SECTOR_SEALED;
 
 const CLASSES = IMPEDANCE_CLASSES.length;
 /** Word that is 1 once anything was avoided. */
@@ -72,53 +73,26 @@ function homesAt({ rows }: Topology): number {
 }
 
 /**
- * Whether an open breaker blocks a message from `source` to `target`. A breaker blocks traffic from outside its
- * cluster, sector or mesh; traffic inside continues. A spawned child counts as being where its parent is.
- */
-export function isBlockedByBreaker(
-  routes: RouteMarks,
-  topology: Topology,
-  source: number,
-  target: number,
-): boolean {
-  const to = routes.homeOf(target);
-  const mark = routes.marks[to];
-  if ((mark & CIRCUIT_MARKS) === 0) return false;
-  if (source < 0 || source === topology.orchestrator) return true;
-  const { SECTOR_CIRCUIT, CLUSTER_CIRCUIT } = RouteMark;
-  const from = routes.homeOf(source);
-  return isApart(topology, from, to, mark & SECTOR_CIRCUIT, mark & CLUSTER_CIRCUIT);
-}
-
-/**
- * Whether a message from `source` to `target` would enter or leave a compromised region. Main is not an agent, so only
- * {@link isBlockedByBreaker} applies to its messages.
+ * Whether a message from `source` to `target` would enter or leave a compromised region. A spawned child counts as being
+ * where its parent is. Main's messages of priority 3 pass, so that an operator can examine the region.
  */
 export function isSealed(
   routes: RouteMarks,
   topology: Topology,
   source: number,
   target: number,
+  priority: number,
 ): boolean {
-  if (source < 0 || source === topology.orchestrator) return false;
-  const from = routes.homeOf(source);
   const to = routes.homeOf(target);
+  if (source < 0 || source === topology.orchestrator)
+    return priority < 3 && (routes.marks[to] & SEAL_MARKS) !== 0;
+  const from = routes.homeOf(source);
   const mark = routes.marks[from] | routes.marks[to];
-  if ((mark & SEALS) === 0) return false;
-  const { SECTOR_SEALED, CLUSTER_SEALED } = RouteMark;
-  return isApart(topology, from, to, mark & SECTOR_SEALED, mark & CLUSTER_SEALED);
-}
-
-/** Whether two rows are in different sectors (if `bySector` is set) or clusters (if `byCluster` is set). */
-function isApart(
-  topology: Topology,
-  from: number,
-  to: number,
-  bySector: number,
-  byCluster: number,
-): boolean {
-  if (bySector !== 0 && sectorOf(topology, from) !== sectorOf(topology, to)) return true;
-  return byCluster !== 0 && clusterOf(topology, from) !== clusterOf(topology, to);
+  if ((mark & RouteMark.SECTOR_SEALED) !== 0 && sectorOf(topology, from) !== sectorOf(topology, to))
+    return true;
+  return (
+    (mark & RouteMark.CLUSTER_SEALED) !== 0 && clusterOf(topology, from) !== clusterOf(topology, to)
+  );
 }
 
 /** A thread's view of the route marks. `classes` is the registry's class column. */
@@ -288,7 +262,7 @@ export class RouteTable {
   }
 
   /**
-   * Applies a breaker's state. CLOSED admits everything, OPEN nothing, and HALF_OPEN the traffic to one agent in
+   * Applies a breaker's state. CLOSED admits all operations and tasks, OPEN none, and HALF_OPEN those for one agent in
    * `stride` of each cluster. `attempt` rotates that choice, so that one broken agent does not fail every trial.
    */
   setCircuit(place: CircuitPlace, state: CircuitState, attempt: number, stride: number): void {

@@ -153,7 +153,7 @@ export class ModeWatch {
 
   /**
    * Takes the counts of this moment, to be called at least once a second; true when the mode has changed. While
-   * breakers refuse traffic for most agents (`isMostlyIsolated`) the mode is not FULL. They make it no worse than
+   * most agents are behind open breakers (`isMostlyIsolated`) the mode is not FULL. They make it no worse than
    * DEGRADED_LIGHT, because the worse modes would refuse work for the agents that are still reachable.
    */
   update(active: number, total: number, nowMs: number, isMostlyIsolated = false): boolean {

@@ -19,7 +19,7 @@ type Parts = Pick<WorkerParts, "thread" | "catalog" | "store" | "directory" | "c
 export const HORIZON_MS = 4000;
 /** An unloaded agent is loaded this long before its call is due, ms. */
 const PRELOAD_MS = 3000;
-/** A wake message can be lost, for example to an open circuit breaker, so it is repeated after this time, ms. */
+/** A wake message can be lost, for example to an isolation, so it is repeated after this time, ms. */
 const REPEAT_MS = 30_000;
 /** No more agents are woken while more than this many calls wait for a free registry row. */
 const MAX_WAITING = 1024;

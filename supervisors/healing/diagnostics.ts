@@ -62,7 +62,7 @@ export interface Diagnosis {
   readonly sick: readonly AgentRange[];
   /** Breakers to close: those at or below the scope, unless a threat holds them. */
   readonly circuits: readonly string[];
-  /** Other breakers that block traffic to the scope. */
+  /** Other breakers that keep operations and tasks from the scope. */
   readonly left: readonly string[];
 }
 

@@ -205,7 +205,7 @@ export async function heal(
     for (const address of left) {
       const threat = ports.circuits().heldFor(address);
       const hold = threat === undefined ? "" : `, held for ${threat}`;
-      failed.set(address, `blocks traffic: its circuit is open${hold}`);
+      failed.set(address, `blocks operations and tasks: its circuit is open${hold}`);
     }
   }
 

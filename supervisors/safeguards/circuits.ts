@@ -37,8 +37,8 @@ const ACTIONS: Readonly<Record<CircuitState, CircuitBreakerMessage["action"]>> =
 };
 
 /**
- * A mesh's circuit breakers, on main. They count failures and mark blocked targets in shared memory, which every thread
- * checks before it sends. Open breakers are probed with real messages.
+ * A mesh's circuit breakers, on main. They count failures, and mark in shared memory the agents that operations
+ * and tasks skip. Open breakers are probed with real messages.
  */
 export class MeshCircuits implements Circuits {
   readonly #ports: SafeguardPorts;

@@ -119,7 +119,7 @@ export class MeshModes implements Modes {
   }
 
   #describe(rank: number): string {
-    if (this.#isolatedRate > WIDE_SHARE) return "Circuit breakers refuse most traffic";
+    if (this.#isolatedRate > WIDE_SHARE) return "Most agents are behind open circuit breakers";
     if (rank === 0 && this.#hasBlocked)
       return "No restrictions, but a worker is blocked in a native call";
     if (rank === 0 && this.#unreachable > 0)

@@ -35,11 +35,12 @@ describe("a mesh restored from a snapshot", () => {
 
   afterAll(() => mesh.stop({ deadlineMs: 0 }));
 
-  test("keeps isolations in force for their remaining time", () => {
+  test("keeps breakers open for their remaining time", async () => {
     const { state, reason, dueMs = 0 } = mesh.circuits.state("sector-1/cluster-2");
     expect({ state, reason }).toEqual({ state: "OPEN", reason: "drill" });
     expect(dueMs - Date.now()).toBeLessThan(30_000);
-    expect(mesh.tell("sector-1/cluster-2/agent-1", { do: "nothing" }).status).toBe("dropped");
+    const task = mesh.delegate({ do: "nothing" }, { to: "sector-1/cluster-2" });
+    await expect(task).rejects.toThrow(/routed around/);
   });
 
   test("keeps the mode that a person has chosen", () => {
@@ -48,6 +49,7 @@ describe("a mesh restored from a snapshot", () => {
 
   test("keeps a compromised cluster's circuit open until a person lifts it", async () => {
     await expect(mesh.circuits.reset(LIARS.subject)).rejects.toThrow(/held open/);
+    expect(mesh.tell(`${LIARS.subject}/agent-1`, { do: "nothing" }).status).toBe("dropped");
     await mesh.threats.lift(LIARS.id, { by: "grace" });
     expect(mesh.circuits.state(LIARS.subject).state).toBe("CLOSED");
   });

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { readCut } from "../../storage/freeze/cut-file.ts";
+import { isolatingCut, THREAT } from "../support/isolated-cluster.ts";
 import { agentModule, call, startMesh, until } from "../support/mesh.ts";
 
 const PAYER = "sector-1/cluster-1/agent-1";
@@ -19,6 +20,13 @@ const newDirectory = () => mkdtempSync(join(root, "data-"));
 const start = (dataDir, options = {}) => startMesh("bank", { dataDir, ...SHAPE, ...options });
 const listed = (mesh) => mesh.deadLetters.list({ limit: Infinity }).toReversed();
 const amounts = (mesh) => listed(mesh).map(({ message }) => message.add);
+
+/** A data directory in which the payee's cluster is isolated, so that each message to it becomes a dead letter at its sender. */
+async function isolatedDirectory() {
+  const dataDir = newDirectory();
+  await (await start(dataDir, { from: await isolatingCut("bank", CLUSTER, SHAPE) })).stop();
+  return dataDir;
+}
 
 /** Runs a script with `mesh` in a separate process, which is killed once the script's effects are in the journal. */
 function runAndKill(dataDir, script) {
@@ -37,18 +45,18 @@ function runAndKill(dataDir, script) {
 }
 
 test("letters survive kill -9, and a replay takes effect once, also across another kill", async () => {
-  const dataDir = newDirectory();
+  const dataDir = await isolatedDirectory();
   runAndKill(
     dataDir,
-    `await mesh.circuits.trip("${CLUSTER}");
-    await mesh.tell("${PAYEE}", { add: 1 }, { durable: true });
+    `await mesh.tell("${PAYEE}", { add: 1 }, { durable: true });
     mesh.tell("${PAYEE}", { add: 1000 });
     await mesh.tell("${PAYER}", { add: -50, to: "${PAYEE}" }, { durable: true });
     await mesh.ask("${PAYER}", {});`,
   );
   runAndKill(
     dataDir,
-    `const [{ id }] = mesh.deadLetters.list();
+    `await mesh.threats.lift("${THREAT}", { by: "anna" });
+    const [{ id }] = mesh.deadLetters.list();
     const results = await Promise.all([mesh.deadLetters.replay(id), mesh.deadLetters.replay(id)]);
     if (String(results) !== "true,false") throw new Error(String(results));`,
   );
@@ -62,14 +70,13 @@ test("letters survive kill -9, and a replay takes effect once, also across anoth
 test("a replay that meets the same obstacle leaves one letter; a frozen file carries it to another directory", async () => {
   let file: string;
   {
-    await using mesh = await start(newDirectory());
-    await mesh.tell(PAYEE, { add: 2 }, { ...DURABLE, ttlMs: 0.001 });
+    await using mesh = await start(await isolatedDirectory());
+    await mesh.tell(PAYER, { add: 2 }, { ...DURABLE, ttlMs: 0.001 });
     await until("the expired letter", () => listed(mesh).length === 1);
-    await mesh.circuits.trip(CLUSTER);
     expect(await mesh.tell(PAYEE, { add: 5 }, DURABLE)).toBe("dropped");
     expect(await mesh.deadLetters.replay(listed(mesh)[1].id)).toBe(false);
     expect(amounts(mesh)).toEqual([2, 5]);
-    await mesh.circuits.reset(CLUSTER);
+    await mesh.threats.lift(THREAT, { by: "anna" });
     ({ file } = await mesh.freeze());
   }
   const dataDir = newDirectory();
@@ -77,16 +84,15 @@ test("a replay that meets the same obstacle leaves one letter; a frozen file car
   await using mesh = await start(dataDir);
   expect(listed(mesh).map(({ reason }) => reason)).toEqual(["expired", "circuit-open"]);
   for (const { id } of listed(mesh)) expect(await mesh.deadLetters.replay(id)).toBe(true);
-  expect(await call(mesh, PAYEE, {})).toBe(7);
+  expect([await call(mesh, PAYER, {}), await call(mesh, PAYEE, {})]).toEqual([2, 5]);
   expect(listed(mesh)).toEqual([]);
 });
 
 test("more letters at once than the journal's ring and the lane to main hold are all stored", async () => {
-  const dataDir = newDirectory();
+  const dataDir = await isolatedDirectory();
   const count = 12_000;
   {
     await using mesh = await start(dataDir);
-    await mesh.circuits.trip(CLUSTER);
     const text = "x".repeat(200);
     await Promise.all(
       Array.from({ length: count }, (_, add) => mesh.tell(PAYEE, { add, text }, DURABLE)),

@@ -23,6 +23,11 @@ function agent(seen: unknown[] = []): Parameters<typeof Guarded.of>[0] {
   };
 }
 
+/** Whether operations and tasks may go to each of these agents. */
+function routable(mesh: Guarded, ...agents: number[]): boolean[] {
+  return agents.map((each) => mesh.threads.main.view.routes.isRoutable(each));
+}
+
 /** The two agents of the first cluster fail twice each. */
 async function broken(seen?: unknown[]): Promise<Guarded> {
   const mesh = await Guarded.of(agent(seen), { clusterFailures: 3 });
@@ -48,24 +53,20 @@ describe("a cluster's circuit breaker", () => {
     expect(mesh.guards.circuits.list()).toMatchObject([{ target: CLUSTER, state: "OPEN" }]);
   });
 
-  test("blocks outside traffic: a tell becomes a dead letter, an ask is refused", async () => {
-    const mesh = await broken();
-    expect(mesh.tell(0, "work")).toBe("dropped");
-    expect(mesh.letters).toEqual(["circuit-open"]);
-    expect(await mesh.ask(1, "work")).toContain("its circuit is open");
-    expect(await mesh.ask(2, 0)).toBe("dropped");
-    expect(await mesh.ask(2, "work")).toBe("done");
-  });
-
-  test("lets critical messages through, and traffic within the cluster continues", async () => {
+  test("keeps operations and tasks away, while tells and asks from anywhere reach its agents", async () => {
     const seen: unknown[] = [];
     const mesh = await broken(seen);
-    expect(await mesh.ask(0, "critical", { priority: 3 })).toBe("done");
-    expect(await mesh.ask(0, 1, { priority: 3 })).toBe("accepted");
-    expect(seen).toContain("from inside");
+    expect(routable(mesh, 0, 1, 2)).toEqual([false, false, true]);
+    expect(mesh.tell(0, "told")).toBe("accepted");
+    expect(await mesh.ask(1, "work")).toBe("done");
+    expect(await mesh.ask(2, [0, 1])).toBe("accepted");
+    expect(await mesh.ask(0, 1)).toBe("accepted");
+    expect(seen).toEqual(expect.arrayContaining(["told", "from an agent", "from inside"]));
+    expect(mesh.letters).toEqual([]);
+    expect(mesh.guards.circuits.state(CLUSTER).state).toBe("OPEN");
   });
 
-  test("is probed after 30 s through the mailbox, unseen by the handler, then admits traffic to a fraction of its agents", async () => {
+  test("is probed after 30 s through the mailbox, unseen by the handler, then admits operations to a fraction of its agents", async () => {
     const seen: unknown[] = [];
     const mesh = await broken(seen);
     seen.length = 0;
@@ -74,10 +75,10 @@ describe("a cluster's circuit breaker", () => {
     await mesh.pass(1_500);
     expect(mesh.circuits.at(-1)).toMatchObject({ action: "HALF_OPEN", targetId: CLUSTER });
     expect(seen).toEqual([]);
-    expect([0, 1].map((target) => mesh.tell(target, "work"))).toEqual(["accepted", "dropped"]);
+    expect(routable(mesh, 0, 1)).toEqual([true, false]);
     await mesh.pass(60_500);
     expect(mesh.circuits.at(-1)).toMatchObject({ action: "CLOSE", reason: "recovered" });
-    expect([0, 1].map((target) => mesh.tell(target, "work"))).toEqual(["accepted", "accepted"]);
+    expect(routable(mesh, 0, 1)).toEqual([true, true]);
     expect(mesh.guards.circuits.list()).toEqual([]);
   });
 
@@ -91,7 +92,7 @@ describe("a cluster's circuit breaker", () => {
     expect(mesh.circuits).toHaveLength(3);
     await mesh.pass(2_000);
     expect(mesh.circuits.at(-1)?.action).toBe("HALF_OPEN");
-    expect([0, 1].map((target) => mesh.tell(target, "work"))).toEqual(["dropped", "accepted"]);
+    expect(routable(mesh, 0, 1)).toEqual([false, true]);
   });
 
   test("stays open while its agents do not answer the probe, and is probed again after 60 s", async () => {
@@ -122,6 +123,8 @@ test("a threat hold blocks messages to and from outside agents, at any priority"
     expect(await told(outside, 0)).toEqual(none);
   }
   expect(seen).not.toContain("from an agent");
+  expect(mesh.tell(0, "work")).toBe("dropped");
+  expect(await mesh.ask(1, "work")).toContain("it is isolated because of a threat");
   expect(new Set(mesh.letters)).toEqual(new Set(["circuit-open"]));
   expect(await told(0, 1)).toEqual(all);
   expect(await told(2, 7)).toEqual(all);
@@ -131,7 +134,7 @@ test("a threat hold blocks messages to and from outside agents, at any priority"
 });
 
 test.each([CLUSTER, "sector-1"])(
-  "children are covered by the breaker of %s along with their parents",
+  "tells and asks reach the children behind the open breaker of %s",
   async (isolated) => {
     await using mesh = await startMesh("commanded");
     const [parent, outsider] = [`${CLUSTER}/agent-1`, "sector-2/cluster-1/agent-1"];
@@ -141,9 +144,7 @@ test.each([CLUSTER, "sector-1"])(
     await mesh.circuits.trip(isolated);
     expect(await told(child, parent)).toBe("accepted");
     expect(await told(parent, child)).toBe("accepted");
-    expect(await told(outsider, child)).toBe("dropped");
-    await expect(mesh.ask(child, { do: "count" })).rejects.toThrow("its circuit is open");
-    await mesh.circuits.reset(isolated);
+    expect(await mesh.ask(child, { do: "count" })).toMatchObject({ state: 1 });
     expect(await told(outsider, child)).toBe("accepted");
   },
 );
@@ -155,16 +156,15 @@ test("operators can trip and reset any breaker by address; single agents have no
     level: "sector",
     state: "OPEN",
   });
-  expect(mesh.tell(4, "work")).toBe("dropped");
-  expect(mesh.tell(0, "work")).toBe("accepted");
+  expect(routable(mesh, 0, 4)).toEqual([true, false]);
   expect(await circuits.trip("orchestrator")).toMatchObject({
     level: "global",
     reason: /operator/,
   });
-  expect(mesh.tell(0, "work")).toBe("dropped");
+  expect(routable(mesh, 0)).toEqual([false]);
   expect((await circuits.reset("orchestrator")).state).toBe("CLOSED");
   expect((await circuits.reset("sector-2")).state).toBe("CLOSED");
-  expect([0, 4].map((target) => mesh.tell(target, "work"))).toEqual(["accepted", "accepted"]);
+  expect(routable(mesh, 0, 4)).toEqual([true, true]);
   expect(circuits.state("sector-1/cluster-2/agent-1").target).toBe("sector-1/cluster-2");
   await expect(circuits.trip("sector-1/cluster-1/agent-1")).rejects.toThrow(
     /nothing else has a circuit/,

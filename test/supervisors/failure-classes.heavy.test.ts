@@ -436,8 +436,8 @@ test("CASCADE_FAILURE: failures that double from window to window isolate the se
   }
   expect(mesh.story("sector-2")).toEqual(["CASCADE_FAILURE isolate!"]);
   expect(mesh.circuits).toMatchObject([{ action: "OPEN", scope: "sector", targetId: "sector-2" }]);
-  expect(mesh.tell(4, "work")).toBe("dropped");
-  expect(mesh.tell(0, "work")).toBe("accepted");
+  const { routes } = mesh.threads.main.view;
+  expect([0, 4].map((agent) => routes.isRoutable(agent))).toEqual([true, false]);
 });
 
 test("sends refused during one burst are backpressure; refused for three seconds they are a flood", async () => {

@@ -246,7 +246,7 @@ test.each([
   [SECTOR, CLUSTER],
   [CLUSTER, ONE],
 ])(
-  "leaves the breaker of %s open, and reports that it blocks traffic to %s",
+  "leaves the breaker of %s open, and reports that it blocks operations in %s",
   async (above, target) => {
     await using mesh = await start();
     await mesh.circuits.trip(above);
@@ -256,7 +256,7 @@ test.each([
     expect(await mesh.heal(target)).toMatchObject({
       healthy: false,
       circuits: [],
-      failed: [{ subject: above, why: expect.stringMatching(/^blocks traffic/) }],
+      failed: [{ subject: above, why: expect.stringMatching(/^blocks operations and tasks/) }],
     });
     expect(mesh.circuits.state(above).state).toBe("OPEN");
   },

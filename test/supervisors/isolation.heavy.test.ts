@@ -58,14 +58,14 @@ describe("an open circuit", () => {
     await expect(mesh.pipeline({ do: "about" }, [CLUSTER])).rejects.toThrow(/routed around/);
   });
 
-  test("dead-letters each tell, which can be resent once the circuit is closed", async () => {
+  test("lets tells and asks reach its agents", async () => {
     const agent = `${CLUSTER}/agent-2`;
     mesh.tell(agent, { do: "note", id: 7 });
-    const [letter] = mesh.deadLetters.list({ reason: "circuit-open" });
-    expect(letter).toMatchObject({ target: agent, message: { id: 7 } });
-    mesh.circuits.reset(CLUSTER);
-    expect(await mesh.deadLetters.replay(letter.id)).toBe(true);
     expect(await call(mesh, agent, { do: "seen" })).toEqual([7]);
+    expect(mesh.deadLetters.list({ reason: "circuit-open" })).toEqual([]);
+    await expect(mesh.delegate({ do: "about" }, { to: agent })).rejects.toThrow(/routed around/);
+    await expect(mesh.pipeline({ do: "about" }, [agent])).rejects.toThrow(/routed around/);
+    mesh.circuits.reset(CLUSTER);
     expect((await mesh.scatterGather(NOTHING)).skipped).toBe(0);
     expect(mesh.status().lost).toBe(0);
     mesh.circuits.trip(CLUSTER);

@@ -35,7 +35,7 @@ test("agents that really are silent open their breaker, and status and the mode 
   );
   await until("the mode", () => mesh.status().mode === "DEGRADED_LIGHT");
   expect(mesh.status()).toMatchObject({ openCircuits: { cluster: 1 }, isolatedAgents: 30 });
-  expect(mesh.mode.status().description).toMatch(/breakers refuse most traffic/);
+  expect(mesh.mode.status().description).toMatch(/behind open circuit breakers/);
   await mesh.stop({ deadlineMs: 0 });
 });
 

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import type { Mesh, MeshOptions, RecordedConflict } from "../../index.ts";
+import { isolatingCut, THREAT } from "../support/isolated-cluster.ts";
 import { call, startMesh, until } from "../support/mesh.ts";
 
 const A = "sector-1/cluster-1/agent-1";
@@ -41,17 +42,16 @@ async function tasksOf(agent: string): Promise<readonly unknown[]> {
 }
 
 describe("a resent payload that was rejected", () => {
-  test("by an open circuit is escalated to people, and its source stays held until it arrives", async () => {
-    await start();
-    // Agents inside the circuit can still talk to each other; the mesh is outside it.
+  test("by an isolated cluster is escalated to people, and its source stays held until it arrives", async () => {
+    await start({ from: await isolatingCut("conflict-reporting", "sector-3/cluster-1") });
+    // Agents inside the cluster can still talk to each other; the mesh is outside it.
     const neighbour = "sector-3/cluster-1/agent-2";
-    await mesh.circuits.trip("sector-3/cluster-1");
     sendTorn(HASH, neighbour);
     const [{ state, resolution, record }] = await spoken();
     expect(state).toBe("review");
     expect(resolution?.outcome).toMatch(/could not be delivered to \S+: dropped/);
     expect(avoided()).toEqual([B]);
-    await mesh.circuits.reset("sector-3/cluster-1");
+    await mesh.threats.lift(THREAT, { by: "anna" });
     const again = await mesh.conflicts.resolve(record.conflictId, { by: "anna" });
     expect(again).toMatchObject({ state: "resolved", method: "HOLD_AND_REREQUEST" });
     expect(avoided()).toEqual([]);

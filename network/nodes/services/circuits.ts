@@ -19,7 +19,7 @@ export interface DistributedCircuits extends Circuits {
 
 /**
  * The circuit breakers of all nodes. A sector's breaker is on the node that runs it, and the global breaker is on the
- * orchestrator's node. Their states are gossiped, so that every node blocks traffic to open ones.
+ * orchestrator's node. Their states are gossiped, so that the operations and tasks of every node skip open ones.
  */
 export function distributedCircuits(
   local: MeshCircuits,
