@@ -16,6 +16,7 @@ import type { ThreadContext } from "../thread/context.ts";
 import { noteActs } from "./behavior-swap.ts";
 import type { CellStopper } from "./cell-stopper.ts";
 import type { CellTerminator } from "./cell-terminator.ts";
+import { markStarts, replaceEarlierStarts } from "./hook-starts.ts";
 import type { ActorLifecycleHooks, ActorLifecycleParts } from "./lifecycle-parts.ts";
 
 /** The collaborators of {@link CellStarter}. */
@@ -156,12 +157,10 @@ export class CellStarter {
    * incarnation continues: its timers and children stay, apart from those that the hook replaces.
    */
   reloadState(cell: AgentCell): void {
-    const lastTimer = cell.ownTimers?.last ?? 0;
-    const children = this.#cells.children.youngestFirst(cell.self);
+    const mark = markStarts(cell);
     const finish = (state: unknown): void => {
       cell.state = state;
-      cell.ownTimers?.replace(lastTimer);
-      this.#stopReplacedChildren(cell, children);
+      replaceEarlierStarts(this.#cells, cell, mark, false);
     };
     const named = this.#name(cell.self);
     this.#parts.stopHooks.cleanUp(cell, cell.behavior, cell.state, { reason: "rolled-back" });
@@ -178,19 +177,6 @@ export class CellStarter {
       this.#failedToLoad(cell, error);
     }
     if (named) this.#thread.view.control[CONTROL_CURRENT] = 0;
-  }
-
-  /** If the hook has spawned children, stops those `earlier` ones that no turn has spawned, or that have the same behavior. */
-  #stopReplacedChildren({ self }: AgentCell, earlier: readonly number[]): void {
-    const cells = this.#cells;
-    const known = new Set(earlier);
-    const spawned = cells.children.youngestFirst(self).filter((child) => !known.has(child));
-    const behaviors = new Set(spawned.map((child) => cells.cellOf(child)?.origin));
-    for (const row of behaviors.size > 0 ? earlier : []) {
-      const child = cells.cellOf(row);
-      if (child?.parent === self && (Number.isNaN(child.bornIn) || behaviors.has(child.origin)))
-        this.#stopper.stop(child, "stopped");
-    }
   }
 
   /**

@@ -79,7 +79,8 @@ export class ChildSpawner {
     this.#hooks.supervisor.clearFailures(index);
     this.#starter.clearCounts(index);
     this.#stopper.nameChild(index, name);
-    this.#starter.start(index, behavior, parent.self, parent.turn);
+    const bornIn = parent.isLoading ? Number.NaN : parent.turn || 0;
+    this.#starter.start(index, behavior, parent.self, bornIn);
     return refOf(view.topology, view.registry, index);
   }
 }

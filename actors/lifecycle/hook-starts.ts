@@ -1,0 +1,78 @@
+/**
+ * The timers and children that `init` or `restore` starts when it replaces the state of a running agent, at a rollback or a
+ * reload. The incarnation continues, so they would double those that it has already.
+ */
+import type { AgentCell } from "../cell/cell.ts";
+import type { CellTable } from "../cell/cell-table.ts";
+
+/** A point in an agent's life: the number of its latest timer, and the latest sequence number of its thread. */
+export interface StartMark {
+  readonly timer: number;
+  readonly sequence: number;
+}
+
+/** Call before the hook runs. */
+export function markStarts({ ownTimers, host }: AgentCell): StartMark {
+  return { timer: ownTimers?.last ?? 0, sequence: host.thread.sequence };
+}
+
+/**
+ * Call when the hook has returned its state. If it has spawned children since `mark`, stops those of earlier hooks, and any
+ * other child that it has spawned again: one with the same name or behavior. Timers follow `CellTimers.replace`.
+ *
+ * Another version of a module has other behavior objects. So with `isOtherVersion`, all unnamed children count as the same.
+ */
+export function replaceEarlierStarts(
+  cells: CellTable,
+  cell: AgentCell,
+  mark: StartMark,
+  isOtherVersion: boolean,
+): void {
+  cell.ownTimers?.replace(mark.timer);
+  const children = childrenOf(cells, cell);
+  const spawned = children.filter((child) => isAfter(child, mark) && isOfHook(child));
+  if (spawned.length === 0) return;
+  const behaviors = new Set(spawned.map(({ origin }) => origin));
+  const names = new Set(spawned.map(({ extras }) => extras?.childName));
+  if (!isOtherVersion) names.delete(undefined);
+  const isReplaced = (child: AgentCell): boolean =>
+    isOfHook(child) || behaviors.has(child.origin) || names.has(child.extras?.childName);
+  for (const child of children)
+    if (!isAfter(child, mark) && isReplaced(child)) stop(cells, cell, child);
+}
+
+/** Ends the timers and children that a hook has started since `mark`, because its state is not used. */
+export function undoStarts(cells: CellTable, cell: AgentCell, mark: StartMark): void {
+  cell.ownTimers?.endAfter(mark.timer);
+  stopHookChildren(cells, cell, mark, markStarts(cell));
+}
+
+/** Stops the children that hooks have spawned between two marks. */
+export function stopHookChildren(
+  cells: CellTable,
+  cell: AgentCell,
+  from: StartMark,
+  to: StartMark,
+): void {
+  for (const child of childrenOf(cells, cell))
+    if (isOfHook(child) && isAfter(child, from) && !isAfter(child, to)) stop(cells, cell, child);
+}
+
+function childrenOf(cells: CellTable, { self }: AgentCell): AgentCell[] {
+  return cells.children.youngestFirst(self).flatMap((row) => cells.cellOf(row) ?? []);
+}
+
+function isAfter({ self, host }: AgentCell, { sequence }: StartMark): boolean {
+  return host.thread.view.registry.bornAfter[self] > sequence;
+}
+
+function isOfHook({ bornIn }: AgentCell): boolean {
+  return Number.isNaN(bornIn);
+}
+
+/** As at a restart, the parent gets no `terminated`, on which it might spawn the child once more. */
+function stop(cells: CellTable, parent: AgentCell, child: AgentCell): void {
+  if (cells.cellOf(child.self) !== child) return;
+  parent.unwatch(child.ownRef);
+  parent.host.stopChild(parent, child.ownRef);
+}
