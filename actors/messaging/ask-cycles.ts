@@ -1,5 +1,10 @@
+import { AskCycleError } from "../../api/actor/errors.ts";
 import { STARTING } from "../../coordination/registry/agent-state.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { type AddressView, addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
+import { GATEWAY_IDS } from "./gateway.ts";
 
 /** Time that the turn of an ask gets to end without awaiting it, ms. */
 const CONFIRM_MS = 1;
@@ -34,4 +39,46 @@ export function confirmCycle(
   };
   thread.wheel.schedule(thread.nowMs + CONFIRM_MS, { onTimer }, 0);
   thread.nudge();
+}
+
+/** The error that names a cycle, given as its agents' rows. */
+export function cycleError(view: AddressView, agents: readonly number[]): AskCycleError {
+  return new AskCycleError(agents.map((agent) => addressIn(view, agent)));
+}
+
+/** The wait of an agent for an answer that outlives its turn. `version` is that of its edge. */
+export interface SuspendedWait extends Wait {
+  readonly version: number;
+}
+
+/**
+ * Call when the turn of the ask in `slot` ends without its answer, so that the target's next turns close no cycle with it.
+ * Undefined if no turn on this node waits for that answer.
+ */
+export function suspendWait({ view }: ThreadContext, slot: number): SuspendedWait | undefined {
+  const { words, doubles } = view.custody;
+  const at = slot + SLOT_FRAME;
+  const asker = Frame.source(words, at);
+  if (asker < 0 || Frame.operation(doubles, at) >= GATEWAY_IDS) return undefined;
+  const [target, edge] = [Frame.target(words, at), Frame.hash(words, at) - 1];
+  const version = view.waits.suspend(asker, target, edge);
+  return version === 0 ? undefined : { asker, target, edge, version };
+}
+
+/**
+ * Call when that answer has to wait for its agent's open turn, and call the returned function when the turn has ended.
+ * Calls `onCycle` if the turn is already waiting for the asker. An ask that closes the cycle afterwards fails itself.
+ */
+export function resumeWait(
+  thread: ThreadContext,
+  wait: SuspendedWait,
+  onCycle: (error: AskCycleError) => void,
+): () => void {
+  const { view } = thread;
+  const { asker, target, edge, version } = wait;
+  if (view.waits.resume(asker, target, edge, version))
+    confirmCycle(thread, wait, (path) => onCycle(cycleError(view, path)));
+  return () => {
+    if (view.waits.versionOf(edge) === version) view.waits.suspend(asker, target, edge);
+  };
 }

@@ -1,5 +1,5 @@
 import type { AskOptions } from "../../api/actor/context.ts";
-import { AskCycleError, UndeliverableError } from "../../api/actor/errors.ts";
+import { UndeliverableError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import { NO_EDGE } from "../../coordination/deadlocks/wait-edges.ts";
 import { STARTING } from "../../coordination/registry/agent-state.ts";
@@ -8,10 +8,10 @@ import { isAtMessage } from "../cell/current-message.ts";
 import { DEFAULT_PRIORITY } from "../sending/fast-sender.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import { checkAskOptions, deadlineAfter } from "../sending/send-options.ts";
-import { type AddressView, addressIn } from "../thread/addresses.ts";
+import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { type Aborts, AskRecall, RECALLED } from "./aborts.ts";
-import { confirmCycle, type Wait } from "./ask-cycles.ts";
+import { confirmCycle, cycleError, type Wait } from "./ask-cycles.ts";
 import { type CapabilityGuard, isEnclosing } from "./capability-guard.ts";
 import type { PendingAsks } from "./pending-asks.ts";
 
@@ -182,10 +182,6 @@ export class AskSender {
   #expireAt(expiresMs: number, id: number, target: number, sequence: number): void {
     this.#asks.expireAt(id, expiresMs, () => isAtMessage(this.#thread, target, sequence));
   }
-}
-
-function cycleError(view: AddressView, agents: readonly number[]): AskCycleError {
-  return new AskCycleError(agents.map((agent) => addressIn(view, agent)));
 }
 
 /** The earlier of two deadlines, where 0 means never. */

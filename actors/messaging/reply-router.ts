@@ -212,15 +212,12 @@ export class ReplyRouter implements AskEnd {
     this.#send(agent, asker, id, edge, urgency, trinary, flag, value, this.#spans.beganMs(slot));
   }
 
-  /** Where the answer to the ASK in `slot` goes after its turn has ended. The asker no longer waits for that agent's turns. */
+  /** Where the answer to the ASK in `slot` goes after its turn has ended. */
   askerOf(slot: number): Asker {
-    const { custody, topology, waits } = this.#thread.view;
-    const { words, doubles } = custody;
+    const { words, doubles } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
     const id = Frame.operation(doubles, at);
     const [agent, row] = [Frame.target(words, at), this.#receiverOf(at, id)];
-    if (row >= 0 && row !== topology.orchestrator)
-      waits.settle(row, agent, Frame.hash(words, at) - 1);
     const urgency = Frame.priority(words, at) === 3 ? 3 : 0;
     return { agent, row, id, urgency, beganMs: this.#spans.beganMs(slot) };
   }

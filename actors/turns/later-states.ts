@@ -6,6 +6,7 @@ import { lostChangeError, noteChangesLost } from "../cell/lost-changes.ts";
 import type { OpenLater } from "../cell/open-laters.ts";
 import type { Hooks } from "../hooks.ts";
 import type { ActorLifecycle } from "../lifecycle/actor-lifecycle.ts";
+import { resumeWait } from "../messaging/ask-cycles.ts";
 import type { ThreadContext } from "../thread/context.ts";
 
 /** How often a save is tried again while an asynchronous `restore` runs, ms. */
@@ -42,7 +43,7 @@ export function saveChanges(
     thread.nudge();
   } else if (isDurable && hooks.journal?.hasRoom === false) hooks.journal.whenRoom(retry);
   else if (cell.slot === 0) takeSnapshot(parts, cell, isDurable, done);
-  else if (dependsOnOpenTurn(checkpoints, later)) cell.more.laters?.afterTurn.push(retry);
+  else if (dependsOnOpenTurn(checkpoints, later)) waitForTurn(thread, later, retry);
   else {
     // The snapshot from the start of the open turn has the changes, but the journal may not.
     checkpoints.commitSnapshot(cell.self, checkpoints.slotOf(cell.self), isDurable);
@@ -61,6 +62,15 @@ function dependsOnOpenTurn(
 ): boolean {
   if (isRelay || checkpoints.isCurrent(cell)) return false;
   return !isAskedByAgent || cell.more.laters?.hasChangedSinceSuspension?.() !== false;
+}
+
+/** Calls `retry` when the open turn has ended. If that turn waits for the asker, the asker gets the error of a cycle. */
+function waitForTurn(thread: ThreadContext, later: OpenLater, retry: () => void): void {
+  const suspend = later.wait && resumeWait(thread, later.wait, (error) => later.fail?.(error));
+  later.cell.more.laters?.afterTurn.push(() => {
+    suspend?.();
+    retry();
+  });
 }
 
 function takeSnapshot(

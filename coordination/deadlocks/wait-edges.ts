@@ -9,6 +9,8 @@
  * and removes the edge, and the target's thread settles it. Every change to an edge changes its version, so a reader
  * that sees the same version before and after has a consistent read (a seqlock).
  *
+ * While a wait is suspended, its target is stored as its complement, which is negative.
+ *
  * One more word, after the edges, is a lock for breaking a cycle. It has the number of its thread + 1, or 0.
  */
 import { wholeNumber } from "../primitives/check.ts";
@@ -195,6 +197,19 @@ export abstract class WaitEdges {
     return Atomics.compareExchange(this.#words, this.#wordOf(edge) + TARGET, from, to) === from;
   }
 
+  /**
+   * Records that the turn of `target`, which this thread owns, has ended without its answer to `asker`. The wait lasts, but
+   * is in no cycle until {@link resume}. Returns the edge's version, or 0 if the wait was abandoned or never tracked.
+   */
+  suspend(asker: number, target: number, edge: number): number {
+    return this.retarget(asker, edge, target, ~target) ? this.version : 0;
+  }
+
+  /** Records that a suspended wait depends on the turns of `target` again. False if the wait with this `version` has ended. */
+  resume(asker: number, target: number, edge: number, version: number): boolean {
+    return this.versionOf(edge) === version && this.retarget(asker, edge, ~target, target);
+  }
+
   /** The actors that `asker` awaits, directly or through others. Waits that change meanwhile may be missed. */
   awaitedBy(asker: number): Set<number> {
     const awaited = new Set<number>();
@@ -203,7 +218,7 @@ export abstract class WaitEdges {
       for (let edge = this.first(actor); edge !== NO_EDGE && !seen.has(edge); edge = this.next) {
         if (!this.read(actor, edge)) return;
         seen.add(edge);
-        if (this.version & 1) awaited.add(this.target);
+        if (this.version & 1 && this.target >= 0) awaited.add(this.target);
       }
     };
     addTargetsOf(asker);
