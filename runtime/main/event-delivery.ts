@@ -9,9 +9,14 @@ import { embargoUntil, MAX_AHEAD_MS, NO_EMBARGO } from "../../mailbox/embargo.ts
 import { FrameFlag } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
+import type { EventFate, HeldEvents } from "../../network/nodes/replication/held-events.ts";
 import type { StoredEvent } from "../../storage/journal/journal-recovery.ts";
 
 const UNDECODABLE = "events of ctx.emit were dropped, because they could not be decoded";
+const VOID =
+  "events of ctx.emit were dropped, because another node has taken over their agents, and may lack the changes that they show";
+const UNCONFIRMED =
+  "events of ctx.emit were not passed on, because the shared store has not confirmed this node's journal";
 
 /** A decoded event, so that only its listeners run at T. */
 interface Delivery {
@@ -32,8 +37,16 @@ export class EventDelivery {
   readonly #hooks: Pick<Hooks, "journal">;
   readonly #listeners: MeshListeners;
   readonly #embargoed: EmbargoedEffects<Delivery>;
+  readonly #heldEvents: () => HeldEvents | undefined;
 
-  constructor(thread: ThreadContext, hooks: Pick<Hooks, "journal">, listeners: MeshListeners) {
+  /** `heldEvents` gives undefined on a single node. */
+  constructor(
+    thread: ThreadContext,
+    hooks: Pick<Hooks, "journal">,
+    listeners: MeshListeners,
+    heldEvents: () => HeldEvents | undefined,
+  ) {
+    this.#heldEvents = heldEvents;
     this.#thread = thread;
     this.#hooks = hooks;
     this.#listeners = listeners;
@@ -59,10 +72,22 @@ export class EventDelivery {
       return;
     }
     if (Frame.has(words, word, FrameFlag.REDELIVERED)) event = { ...event, redelivered: true };
-    this.#pass(
-      { event, bytes: Frame.length(words, word), origin, sequence },
-      Frame.hash(words, word),
-    );
+    const delivery = { event, bytes: Frame.length(words, word), origin, sequence };
+    const agent = Frame.source(words, word);
+    const held = this.#heldEvents();
+    if (held === undefined || held.admits(agent)) this.#pass(delivery, Frame.hash(words, word));
+    else held.hold(agent, delivery.bytes, this.#settlerOf(delivery, Frame.hash(words, word)));
+  }
+
+  /** A separate method, because this closure inside `receive` would cost every event an allocation. */
+  #settlerOf(delivery: Delivery, embargo: number): (fate: EventFate) => void {
+    const { event, origin, sequence } = delivery;
+    return (fate) => {
+      if (fate === "confirmed") this.#pass(delivery, embargo);
+      else this.#thread.drops.note(fate === "void" ? VOID : UNCONFIRMED, event.agent);
+      if (fate === "void") this.#end(origin, sequence);
+      this.#thread.nudge();
+    };
   }
 
   /**
@@ -99,6 +124,7 @@ export class EventDelivery {
 
   /** Passes on what a freeze has kept past its T. Call it at a stop, once every T has come. */
   flush(): void {
+    this.#heldEvents()?.flush();
     this.#release(this.#embargoed.takeAll());
   }
 

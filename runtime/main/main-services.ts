@@ -51,6 +51,7 @@ import { avoidedNamesFile } from "../data/avoided-names-file.ts";
 import { Dispatcher } from "../dispatch/dispatcher.ts";
 import { AgentTasks } from "./agent-tasks.ts";
 import { approvalFrom, preserverIn } from "./approvals.ts";
+import { confirmedIngress } from "./confirmed-ingress.ts";
 import { deadLetterHost } from "./dead-letter-host.ts";
 import { EventDelivery } from "./event-delivery.ts";
 import { type Ingress, openIngress } from "./ingress.ts";
@@ -150,7 +151,7 @@ export class MainServices {
     const requests = new ControlSender(thread, outbox, asks, () => this.halted);
     const gathers = new ScatterGather(thread, cells, outbox, () => this.nodes?.operations);
     this.dispatcher = dispatcher;
-    this.events = new EventDelivery(thread, hooks, listeners);
+    this.events = new EventDelivery(thread, hooks, listeners, () => this.nodes?.heldEvents);
     gathers.noteEmbargo(this.events.redeliver(journal?.events.splice(0) ?? []));
     this.requests = requests;
     this.gathers = gathers;
@@ -239,12 +240,13 @@ export class MainServices {
     this.guards = this.#createSafeguards(outside, common, routes, this.#peers);
     if (from?.guards !== undefined && !isShared) this.guards.adopt(from.guards);
     this.guards.adoptStoredThreats();
-    this.ingress = openIngress(this.operations, this.guards.modes, dispatcher.spans, thread);
+    const ingress = openIngress(this.operations, this.guards.modes, dispatcher.spans, thread);
+    this.ingress = this.nodes ? confirmedIngress(ingress, this.nodes, clock) : ingress;
     this.#agentTasks = new AgentTasks({
       thread,
       posts: outbox.posts,
       selector: this.operations.selector,
-      ingress: this.ingress,
+      ingress,
       behaviors: outside.behaviors ?? [],
     });
     this.#monitor = statusMonitor({

@@ -9,9 +9,7 @@ import type { NamedModuleOptions } from "../../named/module-options.ts";
 import { countNamed } from "../../named/stores/cut-counts.ts";
 import type { PostgresStore } from "../../named/stores/postgres-store.ts";
 import type { AgentStore } from "../../named/stores/store.ts";
-import { callConfirmer, isConfirmed } from "../../network/nodes/replication/confirmed-calls.ts";
-import { systemClock } from "../../platform/clock.ts";
-import { systemLater } from "../../platform/scheduler.ts";
+import { isConfirmed } from "../../network/nodes/replication/confirmed-calls.ts";
 import type { MeshJournal } from "../../storage/journal/journal.ts";
 import type { Settings } from "../config/options.ts";
 import { openStore } from "../data/agent-store.ts";
@@ -80,7 +78,7 @@ export async function openNamed(
       nodes = main.nodes;
       log = main.thread.ports.log;
       const replication = nodes && {
-        confirm: callConfirmer(nodes, systemClock, systemLater),
+        confirm: nodes.confirm,
         isConfirmed: isConfirmed.bind(undefined, nodes),
         failure: () => main.nodes?.storeFailure(),
         whenDelivered: nodes.whenDelivered.bind(nodes),

@@ -224,8 +224,9 @@ export class InboundMessages {
     block.frame = word;
     const length = Frame.length(block.words, word) - FRAME_BYTES;
     if (!this.#frames.place(this.#header, length, block)) return false;
-    owed.add(node, block.idAt(word), !isTell);
-    const { kind } = this.#header;
+    const { kind, flags } = this.#header;
+    const isOfTurn = kind === FrameKind.ASK && (flags & FrameFlag.PROBE) === 0;
+    owed.add(node, block.idAt(word), !isTell, isOfTurn);
     if (kind === FrameKind.TELL || kind === FrameKind.ASK)
       this.#trace(node, Frame.sequence(block.doubles, word));
     return true;

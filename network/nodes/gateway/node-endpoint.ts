@@ -1,5 +1,6 @@
 import type { Hooks } from "../../../actors/hooks.ts";
 import type { ControlSender } from "../../../actors/messaging/control-sender.ts";
+import { takesCalls } from "../../../actors/sending/call-targets.ts";
 import type { ConfirmReplay } from "../../../actors/sending/write-ahead.ts";
 import { coordinatorOfName } from "../../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
@@ -7,7 +8,7 @@ import type { SavedState } from "../../../actors/thread/control-requests.ts";
 import type { Cut, CutDeadLetter, CutMessage } from "../../../api/mesh/cut.ts";
 import type { Registry } from "../../../coordination/registry/registry.ts";
 import { indexOfAddress } from "../../../coordination/topology/address.ts";
-import { sectorOf, type Topology } from "../../../coordination/topology/topology.ts";
+import { isNamedRow, sectorOf, type Topology } from "../../../coordination/topology/topology.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import type { SharedStore } from "../../../named/stores/store.ts";
 import type { JournaledOperation } from "../../../operations/orchestrator/operation-record.ts";
@@ -19,6 +20,8 @@ import type {
 } from "../../../storage/journal/orphaned-journal.ts";
 import type { ConflictReporter } from "../../../supervisors/conflicts/conflict-reporter.ts";
 import type { SharedAgenda } from "../leases/shared-agenda.ts";
+import { type Confirm, callConfirmer } from "../replication/confirmed-calls.ts";
+import { HeldEvents } from "../replication/held-events.ts";
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
 import { NodeRpc } from "../transport/node-rpc.ts";
 import { type CompareDiverged, divergences } from "./divergences.ts";
@@ -58,6 +61,8 @@ export class NodeEndpoint {
   /** Like `wanted`, but for acknowledgements, which can wait briefly to be batched. */
   onAcksPending: (node: string) => void = () => {};
   /** Whether the server's copy of the journal has everything that is on this node's disk. */
+  hasWholeCopy: () => boolean = () => true;
+  /** Like {@link hasWholeCopy}, and on PostgreSQL this node's lease is valid too, so that no other node has changed its agents. */
   isCopied: () => boolean = () => true;
   /** The error of a node whose database has lost commits, and which serves no more. Undefined for any other node. */
   storeFailure: () => Error | undefined = () => undefined;
@@ -67,7 +72,7 @@ export class NodeEndpoint {
   addLetters: (letters: readonly CutDeadLetter[]) => void = () => {};
   /** Returns the check for a dead letter's replay that begins now; undefined without a journal. */
   beginReplay: () => ConfirmReplay | undefined = () => undefined;
-  /** Whether named agents' answers to other nodes wait for {@link isCopied}. */
+  /** Whether answers to other nodes wait for {@link isCopied}. */
   confirmsAnswers = false;
   /** The status gossip. Set when the mesh is created. */
   gossip: Gossip | undefined;
@@ -81,6 +86,9 @@ export class NodeEndpoint {
   lostMs: number = Number.NEGATIVE_INFINITY;
   /** Number of sectors that this node has lost, but whose agents still run here. */
   losing = 0;
+  /** See {@link callConfirmer}. */
+  readonly confirm: Confirm;
+  readonly heldEvents: HeldEvents;
   readonly rpc: NodeRpc;
   /** The waiting operations in the shared store. Set by the lease layer. */
   agenda: SharedAgenda | undefined;
@@ -128,7 +136,20 @@ export class NodeEndpoint {
       wanted: (node) => this.wanted(node),
       onAcksPending: (node) => this.onAcksPending(node),
       isCopied: () => this.isCopied(),
-      losses: () => (this.confirmsAnswers ? this.losses : undefined),
+      losses: (agent) => {
+        if (takesCalls(this.topology, agent)) return undefined;
+        const isNamed = isNamedRow(this.topology, agent);
+        return (isNamed ? this.confirmsAnswers : this.confirmsFixedAgents)
+          ? this.losses
+          : undefined;
+      },
+    });
+    this.confirm = callConfirmer(this, thread.ports.clock, ports.later);
+    // An event needs no lease: once the copy has its changes, a takeover keeps them.
+    this.heldEvents = new HeldEvents({
+      mustWait: () => this.confirmsFixedAgents && !this.hasWholeCopy(),
+      isLost: (agent) => this.confirmsAnswers && gateway.isLost(agent),
+      later: ports.later,
     });
     this.gateway = gateway;
     const send = (node: string, message: NodeMessage): void => gateway.send(node, message);
@@ -150,6 +171,14 @@ export class NodeEndpoint {
     this.#compareDiverged = divergences(thread, conflictReporter, ports.requests);
     this.migration = new SectorMigration({ ...ports, map, rows, gateway });
     hooks.bind({ gateway });
+  }
+
+  /**
+   * Whether the answers and events of fixed agents wait for the shared store. They continue while JetStream is down, and
+   * on a node from which no other can take over.
+   */
+  get confirmsFixedAgents(): boolean {
+    return this.confirmsAnswers && !this.operations.lease.isAlone;
   }
 
   /** Whether no message is in transit through this node. */

@@ -58,8 +58,8 @@ export interface GatewayPorts {
   readonly onAcksPending: (node: string) => void;
   /** Whether the server's copy of the journal has everything that is on this node's disk. */
   readonly isCopied: () => boolean;
-  /** A counter that grows whenever this node loses a sector; undefined if answers need not wait for `isCopied`. */
-  readonly losses: () => number | undefined;
+  /** A counter that grows whenever this node loses a sector; undefined if the answers of `agent` need not wait for `isCopied`. */
+  readonly losses: (agent: number) => number | undefined;
 }
 
 /** The collaborators of {@link NodeGateway}. */
@@ -134,10 +134,13 @@ export class NodeGateway implements Gateway {
       if (held !== undefined) this.#drop(held.id, held.slot);
     };
     this.#answers = new RemoteReplies(parts, this.#pendingAcks, (node, message, agent) => {
-      const losses = isNamedRow(thread.view.topology, agent) ? ports.losses() : undefined;
+      const losses = agent < 0 ? undefined : ports.losses(agent);
       if (losses === undefined) this.send(node, message);
-      // Send no answer if a sector was lost meanwhile. The caller's node then fails the call as uncertain.
-      else this.#unwritten?.whenCopied(() => losses === ports.losses() && this.send(node, message));
+      // Send no answer if a sector was lost meanwhile. The caller's node resends an ask, and fails a call as uncertain.
+      else if (!this.isLost(agent))
+        this.#unwritten?.whenCopied(
+          () => losses === ports.losses(agent) && this.send(node, message),
+        );
     });
     this.durable = journal && new InboundDurable(thread, hooks, journal, lanes, superseded);
     this.#unwritten =
@@ -417,6 +420,14 @@ export class NodeGateway implements Gateway {
   onSectorLost(sector: number): void {
     this.#lostSectors.add(sector);
     this.#dropObsolete();
+  }
+
+  /** Whether another node has taken the sector of the agent in a row. A child is in the sector of its fixed ancestor. */
+  isLost(agent: number): boolean {
+    const { topology, routes } = this.#thread.view;
+    return (
+      this.#lostSectors.size > 0 && this.#lostSectors.has(sectorOf(topology, routes.homeOf(agent)))
+    );
   }
 
   /** A sector starts on this node. */

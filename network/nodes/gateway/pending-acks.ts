@@ -6,7 +6,10 @@ import { NumberedEntries } from "./numbered-entries.ts";
 export interface Owed {
   readonly node: string;
   readonly id: number;
+  /** Its sender waits for a reply: it is an ask, or a request of the runtime. */
   readonly isAsk: boolean;
+  /** The agent's own code answers it, so the reply may show its state. */
+  readonly isOfTurn: boolean;
 }
 
 type Entry = { -readonly [Key in keyof Owed]: Owed[Key] };
@@ -15,7 +18,12 @@ type Entry = { -readonly [Key in keyof Owed]: Owed[Key] };
 export class PendingAcks {
   readonly #wanted: (node: string) => void;
   /** The unfinished inbound messages, by their local number minus {@link GATEWAY_IDS}. */
-  readonly #entries = new NumberedEntries<Entry>(() => ({ node: "", id: 0, isAsk: false }));
+  readonly #entries = new NumberedEntries<Entry>(() => ({
+    node: "",
+    id: 0,
+    isAsk: false,
+    isOfTurn: false,
+  }));
   /** By node: the first and last id of each range of finished messages. */
   readonly #finished = new Map<string, number[]>();
 
@@ -34,12 +42,13 @@ export class PendingAcks {
   }
 
   /** Registers a message and returns its local number. */
-  add(node: string, id: number, isAsk: boolean): number {
+  add(node: string, id: number, isAsk: boolean, isOfTurn = false): number {
     const number = this.next;
     const entry = this.#entries.add();
     entry.node = node;
     entry.id = id;
     entry.isAsk = isAsk;
+    entry.isOfTurn = isOfTurn;
     return number;
   }
 

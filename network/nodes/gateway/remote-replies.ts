@@ -32,6 +32,7 @@ export class RemoteReplies {
   readonly #send: (node: string, message: NodeMessage, agent: number) => void;
   readonly #wire = PayloadCodec.forwarding();
 
+  /** `send` gets the row of the agent whose turn has answered, or −1 for a reply of the runtime. */
   constructor(
     parts: RemoteRepliesParts,
     pendingAcks: PendingAcks,
@@ -100,7 +101,7 @@ export class RemoteReplies {
     }
     const value = this.#wire.bytes.slice(0, length);
     const answer: NodeMessage = [NodeKind.ANSWER, owed.id, frameTrinary(type), flags, value];
-    this.#send(owed.node, answer, Frame.source(words, word));
+    this.#send(owed.node, answer, owed.isOfTurn ? Frame.source(words, word) : -1);
     return true;
   }
 }

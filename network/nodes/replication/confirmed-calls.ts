@@ -2,12 +2,21 @@ import type { Clock } from "../../../api/actor/ports.ts";
 import { uncertainCall } from "../../../named/calls/uncertain-call.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
-import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 
 /** Polling interval while the server's copy of the journal is incomplete, ms. */
 const POLL_MS = 20;
 
-type Endpoint = Pick<NodeEndpoint, "isCopied" | "losses" | "losing" | "lostMs" | "storeFailure">;
+/** The fields of `NodeEndpoint` that say whether this node's work counts. */
+interface Endpoint {
+  isCopied(): boolean;
+  storeFailure(): Error | undefined;
+  readonly losses: number;
+  readonly losing: number;
+  readonly lostMs: number;
+}
+
+/** See {@link callConfirmer}. Times are in ms, `sinceMs` of the mesh clock. */
+export type Confirm = <T>(result: Promise<T>, timeoutMs: number, sinceMs?: number) => Promise<T>;
 
 /** Whether another node could recover all work so far, and no takeover has undone any since `sinceMs`. */
 export function isConfirmed(endpoint: Endpoint, sinceMs: number): boolean {
@@ -15,16 +24,12 @@ export function isConfirmed(endpoint: Endpoint, sinceMs: number): boolean {
 }
 
 /**
- * Returns a function that withholds the result of a named agent's call until another node could recover it. A node
+ * Returns a function that withholds the result of a call or an ask until another node could recover it. A node
  * that is cut off keeps running its sectors, but that work is void if the others take them over. The function rejects
  * with MESH_CALL_UNCERTAIN if that happens, or once `timeoutMs` have passed. `sinceMs` is when the work began, if
  * that was before the call.
  */
-export function callConfirmer(
-  endpoint: Endpoint,
-  clock: Clock,
-  later: Scheduler,
-): <T>(result: Promise<T>, timeoutMs: number, sinceMs?: number) => Promise<T> {
+export function callConfirmer(endpoint: Endpoint, clock: Clock, later: Scheduler): Confirm {
   return async (result, timeoutMs, sinceMs = Number.POSITIVE_INFINITY) => {
     const { losses } = endpoint;
     const endMs = clock.nowMs() + timeoutMs;

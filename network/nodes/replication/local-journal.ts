@@ -82,12 +82,12 @@ export class LocalJournal {
     // answer from a state that another node has since changed.
     const needsLease = ports.bus.sharedStore === "postgres";
     const isLeased = (): boolean => !needsLease || ports.clock.nowMs() < ports.leases.validUntilMs;
-    endpoint.isCopied = () =>
+    endpoint.hasWholeCopy = () =>
       tail.isConfirmed &&
       this.#sealing === 0 &&
       !this.#fenced.isPending &&
-      isLeased() &&
       endpoint.storeFailure() === undefined;
+    endpoint.isCopied = () => endpoint.hasWholeCopy() && isLeased();
     endpoint.confirmsAnswers = needsLease;
     this.#sealedLetters = new SealedLetters(ports);
     endpoint.beginReplay = () => this.#sealedLetters.beginReplay();

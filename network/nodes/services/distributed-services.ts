@@ -3,7 +3,6 @@ import type { MeshServices } from "../../../api/mesh/mesh-services.ts";
 import { uncertainCall } from "../../../named/calls/uncertain-call.ts";
 import { withDeadline } from "../../../platform/promises.ts";
 import type { Gossip } from "../gateway/gossip.ts";
-import { callConfirmer } from "../replication/confirmed-calls.ts";
 import { distributedActors, localRoles } from "./actors.ts";
 import { distributedAgentList } from "./agent-lists.ts";
 import { type DistributedCircuits, distributedCircuits } from "./circuits.ts";
@@ -64,11 +63,10 @@ export function distributedServices(ports: DistributedPorts): DistributedService
   const nodes = new NodeClient(endpoint.rpc);
   const events = new DistributedEvents(local.events);
   const gossip = openGossip({ ...ports, events, name: () => nodes.name });
-  const confirm = callConfirmer(endpoint, ports.clock, later);
   const replayOwn = async (id: number): Promise<boolean> => {
     // Until the journal's copy has the letter, a node that takes over may still handle the same message.
     await endpoint.flushed();
-    const isCopied = await confirm(Promise.resolve(true), CONFIRM_MS).catch(() => false);
+    const isCopied = await endpoint.confirm(Promise.resolve(true), CONFIRM_MS).catch(() => false);
     if (!isCopied) return false;
     const late = (): Error => uncertainCall("the shared store has not confirmed the replay");
     const replayed = local.deadLetters.replayIf(id, endpoint.beginReplay());
