@@ -35,6 +35,7 @@ const MEMORY_BEFORE_FILE_BYTES = 8 * OVERFLOW_CHUNK_BYTES;
 const BYTES = 0;
 const MESSAGES = 1;
 const FROZEN_MS = 2;
+const CROWDED_OUT = 3;
 const THREAD_DOUBLES = 16;
 /** Entries of the table of names, and how many of them a name may use. */
 const NAME_ENTRIES = 65_536;
@@ -167,6 +168,16 @@ export class OverflowGauge {
   setUsage(thread: number, bytes: number, messages: number): void {
     this.#threads[thread * THREAD_DOUBLES + BYTES] = bytes;
     this.#threads[thread * THREAD_DOUBLES + MESSAGES] = messages;
+  }
+
+  /** The latest agent of a thread whose next message found no space in custody, until it gets that message back; else −1. */
+  crowdedOut(thread: number): number {
+    return this.#threads[thread * THREAD_DOUBLES + CROWDED_OUT] - 1;
+  }
+
+  /** Only that thread calls it. */
+  setCrowdedOut(thread: number, agent: number): void {
+    this.#threads[thread * THREAD_DOUBLES + CROWDED_OUT] = agent + 1;
   }
 
   /** How long a thread has been frozen in all, ms. */

@@ -10,10 +10,13 @@ import { CapacityCache } from "./capacity-cache.ts";
 const ROWS = 4;
 const BYTES = 100;
 
-function mailboxes(bounds: Partial<MailboxBounds>): { registry: Registry; room: CapacityCache } {
+function mailboxes(
+  bounds: Partial<MailboxBounds>,
+  gauge = { crowdedOut: () => -1, fill: 0, limitBytes: 2 ** 30 },
+): { registry: Registry; room: CapacityCache } {
   const registry = createRegistry(new SharedArrayBuffer(registryBytes(ROWS)), ROWS);
   const placement = new Uint8Array(ROWS).fill(1);
-  const view = { thread: 0, placement, registry };
+  const view = { thread: 0, placement, registry, gauge };
   return { registry, room: new CapacityCache({ ...DEFAULT_BOUNDS, ...bounds }, view) };
 }
 
@@ -77,4 +80,22 @@ describe("the cached capacity of another thread's mailbox", () => {
     expect(room.has(1, BYTES, 1)).toBe(true);
     expect(room.has(1, BYTES, 1)).toBe(true);
   });
+});
+
+test("while the whole backlog is large, only an idle agent has capacity, though no mailbox is full", () => {
+  const gauge = { crowdedOut: () => -1, fill: 0.2, limitBytes: 64 * 10 * BYTES };
+  const { registry, room } = mailboxes({}, gauge);
+  registry.queueDepth[1] = 1;
+  registry.currentSinceMs[2] = 5;
+  const capacities = (): boolean[] => [1, 2, 3].map((target) => room.has(target, BYTES, 1));
+  expect(capacities()).toEqual([true, true, true]);
+  gauge.fill = 0.25;
+  expect(untilFull(registry, room, 1, 1)).toBeLessThanOrEqual(10);
+  expect(capacities()).toEqual([false, false, true]);
+  expect(room.hasBehind(1, BYTES, { messages: 1, bytes: BYTES })).toBe(false);
+  expect(room.isFull(1, BYTES)).toBe(false);
+  gauge.crowdedOut = () => 1;
+  expect(capacities()).toEqual([false, false, false]);
+  gauge.fill = 0.2;
+  expect(capacities()).toEqual([true, true, true]);
 });

@@ -1,10 +1,17 @@
 import type { Registry } from "../../coordination/registry/registry.ts";
 import { boundsAcrossNodes, hasRoom, type MailboxBounds } from "../../mailbox/overflow.ts";
+import type { OverflowGauge } from "../../mailbox/overflow-memory.ts";
 import type { DeferredLoad } from "./deferred-sends.ts";
 
 /** One reading of a mailbox is reused for at most this many messages, and this share of its free capacity. */
 const TRUSTED_MESSAGES = 32;
 const TRUSTED_SHARE = 1 / 16;
+
+/** The share of the overflow's limit from which the backlog of all mailboxes together is large. */
+export const LARGE_BACKLOG: number = 1 / 4;
+/** While it is not, the overflow is read again when sends have this many bytes, or this share of its limit. */
+const UNREAD_BYTES = 64 * 1024;
+const UNREAD_SHARE = 1 / 64;
 
 /** Readings are kept in a direct-mapped table. An entry is four words: its key, and what is left of its credit. */
 const ENTRIES = 256;
@@ -18,13 +25,17 @@ const BYTES = 3;
 export interface Mailboxes {
   readonly thread: number;
   readonly placement: Readonly<Uint8Array>;
-  readonly registry: Pick<Registry, "queueDepth" | "queueBytes">;
+  readonly registry: Pick<Registry, "queueDepth" | "queueBytes" | "currentSinceMs">;
+  readonly gauge: Pick<OverflowGauge, "crowdedOut" | "fill" | "limitBytes">;
 }
 
 /**
  * Checks mailbox capacity at the sender. Another thread writes its mailboxes' depth and bytes for every message, so
  * each read moves a cache line between cores. A reading that found much free capacity is therefore reused for a few
  * messages to the same mailbox within a short period.
+ *
+ * Thousands of mailboxes can fill the overflow before one of them is full. So while the whole backlog is large, no agent has
+ * capacity for a message that would have to wait. That only paces the sender: policies apply to a mailbox that {@link isFull}.
  */
 export class CapacityCache {
   readonly #bounds: MailboxBounds;
@@ -36,8 +47,14 @@ export class CapacityCache {
   readonly #depth: Int32Array;
   readonly #heldBytes: Int32Array;
   readonly #readings = new Int32Array(ENTRIES * ENTRY_WORDS);
+  readonly #currentSinceMs: Float64Array;
+  readonly #gauge: Mailboxes["gauge"];
+  /** Bytes that may be sent before the overflow is read again. */
+  #unreadBytes = 0;
 
-  constructor(bounds: MailboxBounds, { thread, placement, registry }: Mailboxes) {
+  constructor(bounds: MailboxBounds, { thread, placement, registry, gauge }: Mailboxes) {
+    this.#gauge = gauge;
+    this.#currentSinceMs = registry.currentSinceMs;
     this.#bounds = bounds;
     this.#boundsOnMain = boundsAcrossNodes(bounds);
     this.#ownBounds = thread === 0 ? this.#boundsOnMain : bounds;
@@ -49,9 +66,22 @@ export class CapacityCache {
 
   /** True when `target` can take a message of `bytes`, or could a few messages ago in this `period`, a 32-bit number. */
   has(target: number, bytes: number, period: number): boolean {
+    this.#unreadBytes -= bytes;
+    if (this.#unreadBytes < 0 && this.#addsToLargeBacklog(target)) return false;
     return this.#placement[target] === this.#thread
       ? hasRoom(this.#ownBounds, this.#depth[target], this.#heldBytes[target], bytes)
       : this.#hasElsewhere(target, bytes, period);
+  }
+
+  #addsToLargeBacklog(target: number): boolean {
+    const { fill, limitBytes } = this.#gauge;
+    const isLarge = fill >= LARGE_BACKLOG;
+    this.#unreadBytes = isLarge ? 0 : Math.min(UNREAD_BYTES, limitBytes * UNREAD_SHARE) | 0;
+    if (!isLarge) return false;
+    if (this.#depth[target] > 0 || this.#currentSinceMs[target] > 0) return true;
+    // Even an idle agent's message waits if its worker has no space for more turns.
+    const last = this.#gauge.crowdedOut(this.#placement[target]);
+    return last >= 0 && this.#depth[last] > 0;
   }
 
   #hasElsewhere(target: number, bytes: number, period: number): boolean {
@@ -68,8 +98,16 @@ export class CapacityCache {
 
   /** Like {@link has}, without the cache, and counting `ahead` as already queued. */
   hasBehind(target: number, bytes: number, ahead: Readonly<DeferredLoad>): boolean {
-    const depth = this.#depth[target] + ahead.messages;
-    return hasRoom(this.#boundsOf(target), depth, this.#heldBytes[target] + ahead.bytes, bytes);
+    this.#unreadBytes -= bytes;
+    if (this.#unreadBytes < 0 && this.#addsToLargeBacklog(target)) return false;
+    return !this.isFull(target, bytes, ahead);
+  }
+
+  /** Whether a message of `bytes` would exceed the limits of the target's own mailbox, with `ahead` already queued. */
+  isFull(target: number, bytes: number, ahead?: Readonly<DeferredLoad>): boolean {
+    const depth = this.#depth[target] + (ahead?.messages ?? 0);
+    const held = this.#heldBytes[target] + (ahead?.bytes ?? 0);
+    return !hasRoom(this.#boundsOf(target), depth, held, bytes);
   }
 
   #boundsOf(target: number): MailboxBounds {

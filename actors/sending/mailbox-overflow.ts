@@ -9,6 +9,7 @@ import type { Checkpoints } from "../cell/checkpoints.ts";
 import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { TimerTarget } from "../thread/timer-wheel.ts";
+import { LARGE_BACKLOG } from "./capacity-cache.ts";
 import { backlogOf, chargeProducer } from "./producer-pacing.ts";
 import type { SendDeduplicator } from "./send-deduplicator.ts";
 
@@ -30,6 +31,10 @@ const EVICTIONS = 1024;
 const EVICTION_PAUSE_MS = 20;
 /** Agents that resume per millisecond after waiting for custody. */
 const RESUMES = 512;
+/** Agents that wait for custody are stuck if none has got any for this time, ms. */
+const STUCK_MS = 250;
+/** Turns that hold this share of the used custody may be what those agents wait for. */
+const STARVING_SHARE = 1 / 16;
 /** How long the overflow counts as unusable after a failed write, and the interval at which its file is cut, ms. */
 const FILE_RETRY_MS = 250;
 /** A fault is logged at most this often, ms. */
@@ -53,6 +58,8 @@ export class MailboxOverflow implements TimerTarget {
   readonly #isScheduled = [false, false];
   /** When an eviction last found nothing, and the rank of the next message then. */
   #nothingToEvict = { atMs: Number.NEGATIVE_INFINITY, rank: 0 };
+  /** When a message last came back for its turn. */
+  #loadedMs = Number.NEGATIVE_INFINITY;
   #failedMs = Number.NEGATIVE_INFINITY;
   #loggedMs = Number.NEGATIVE_INFINITY;
 
@@ -80,9 +87,15 @@ export class MailboxOverflow implements TimerTarget {
     return this.#thread.nowMs - this.#failedMs <= FILE_RETRY_MS;
   }
 
-  /** Whether an agent waits for space in custody. */
-  get hasStarvedAgents(): boolean {
-    return this.#isScheduled[Timer.RESUME];
+  /**
+   * Whether agents wait for space in custody that they may get only when some suspended turns end, whose frames have
+   * `heldBytes`. While the backlog is large, those turns must not be hurried without that evidence, because they add to it.
+   */
+  isStarvedBy(heldBytes: number): boolean {
+    if (!this.#isScheduled[Timer.RESUME]) return false;
+    const { view, nowMs } = this.#thread;
+    if (view.gauge.fill < LARGE_BACKLOG || nowMs - this.#loadedMs > STUCK_MS) return true;
+    return heldBytes > this.#custody.usedBytes * STARVING_SHARE;
   }
 
   /** Whether a waiting message may keep its slot. */
@@ -124,6 +137,7 @@ export class MailboxOverflow implements TimerTarget {
           !this.#custody.isInReserve(slot) &&
           this.#hasShareLeft(isNext ? TURN_SHARES[this.#depthOf(agent, bytes)] : WAITING_SHARE);
     mailboxes.push(agent, priority, stays ? slot : this.put(slot), bytes);
+    if (isNext && !stays) view.gauge.setCrowdedOut(view.thread, agent);
     if (stays || (frameFlags(type) & FrameFlag.REDELIVERED) !== 0) return;
     chargeProducer(this.#thread, source, agent, backlogOf(this.#thread, agent));
   }
@@ -149,14 +163,18 @@ export class MailboxOverflow implements TimerTarget {
 
   /** Brings a message back for a turn of `agent`. If that gives FULL, the agent is queued again when there is space. */
   loadForTurn(agent: number, ref: number): number {
-    const { credits } = this.#thread.view.gauge;
+    const { gauge, thread } = this.#thread.view;
     const isUrgent = framePriority(this.#store.typeOf(ref)) === 3;
     const depth = isUrgent ? DEEPEST : this.#depthOf(agent, this.#store.lengthOf(ref));
     const slot = this.#hasRoomAt(depth) ? this.load(ref) : FULL;
     if (slot === FULL) {
       this.#starved[depth].add(agent);
       this.#schedule(Timer.RESUME, 1);
-    } else if (credits[agent] < MAX_CREDIT) Atomics.add(credits, agent, 1);
+      return FULL;
+    }
+    this.#loadedMs = this.#thread.nowMs;
+    if (gauge.crowdedOut(thread) === agent) gauge.setCrowdedOut(thread, -1);
+    if (gauge.credits[agent] < MAX_CREDIT) Atomics.add(gauge.credits, agent, 1);
     return slot;
   }
 

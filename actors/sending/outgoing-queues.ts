@@ -124,9 +124,9 @@ export class OutgoingQueues {
   /** Main holds messages for other nodes in memory, so it gets no more for one agent than a mailbox may have on the way. */
   #isFarBehind(row: number, priority: number, bytes: number): boolean {
     const { view, nowMs } = this.#thread;
-    return (
-      view.placement[row] === 0 && priority < 3 && !this.#parts.room.has(row, bytes, nowMs | 0)
-    );
+    const { room } = this.#parts;
+    if (view.placement[row] !== 0 || priority >= 3) return false;
+    return !room.has(row, bytes, nowMs | 0) && room.isFull(row, bytes);
   }
 
   #sendOne(ref: number): boolean {

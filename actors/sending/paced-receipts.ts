@@ -18,7 +18,8 @@ export interface WatchedTarget {
 
 interface Waiters {
   readonly target: WatchedTarget;
-  readonly senders: { readonly cell: AgentCell; readonly resume: () => void }[];
+  /** A sender outside the mesh has no cell. */
+  readonly senders: { readonly cell: AgentCell | undefined; readonly resume: () => void }[];
   /** The row that the senders are shown as waiting on. */
   row: number;
   /** Its count of turns at which their messages have been handled. Other senders may keep it behind for ever. */
@@ -26,7 +27,7 @@ interface Waiters {
 }
 
 /**
- * The receipts of agents' messages that have overflowed. The message is already sent, and its turn does not wait for
+ * The receipts of tells whose targets had no capacity. The message is already sent, and its turn does not wait for
  * it. Only code that awaits the receipt waits, until the target has caught up, or until waiting would be a deadlock.
  */
 export class PacedReceipts implements TimerTarget {
@@ -46,16 +47,16 @@ export class PacedReceipts implements TimerTarget {
   }
 
   /** A receipt that is `waiting` while `sent` is, and then while `target` is behind. */
-  pace(sent: Receipt, cell: AgentCell, target: WatchedTarget): Receipt {
-    const left = this.#exempt.get(cell.self);
-    if (left === undefined)
+  pace(sent: Receipt, cell: AgentCell | undefined, target: WatchedTarget): Receipt {
+    const left = cell && this.#exempt.get(cell.self);
+    if (cell === undefined || left === undefined)
       return new PacedReceipt(sent, target, (resume) => this.#wait(cell, target, resume));
     if (left > 1) this.#exempt.set(cell.self, left - 1);
     else this.#exempt.delete(cell.self);
     return sent;
   }
 
-  #wait(cell: AgentCell, target: WatchedTarget, resume: () => void): void {
+  #wait(cell: AgentCell | undefined, target: WatchedTarget, resume: () => void): void {
     this.#changedMs = this.#thread.nowMs;
     this.#pollLater();
     const waiters = this.#waiters.get(target.key) ?? { target, senders: [], row: -1, dueTurns: 0 };
@@ -76,36 +77,52 @@ export class PacedReceipts implements TimerTarget {
   onTimer(): void {
     const { waitsOn, handled, queueDepth } = this.#thread.view.registry;
     this.#timer = 0;
+    // Their turns hold custody that other agents, perhaps their targets, may need in order to run.
+    const isStarving = this.#overflow.isStarvedBy(this.#heldBytes());
     for (const waiters of this.#waiters.values()) {
       const row = waiters.target.rowIfBehind();
       if (row >= 0 && row !== waiters.row) waiters.dueTurns = handled[row] + queueDepth[row] + 1;
       const isOver = row < 0 || ((handled[row] - waiters.dueTurns) | 0) >= 0;
-      // Their turns hold the custody that other agents, perhaps their targets, need in order to run.
-      if (isOver || this.#overflow.hasStarvedAgents) {
+      if (isOver || isStarving) {
         this.#release(waiters);
         continue;
       }
       for (const { cell } of waiters.senders)
-        if (cell.alive && (waitsOn[cell.self] < 0 || waitsOn[cell.self] === waiters.row))
+        if (cell?.alive && (waitsOn[cell.self] < 0 || waitsOn[cell.self] === waiters.row))
           waitsOn[cell.self] = row;
       waiters.row = row;
     }
     const known = new Map<number, boolean>();
-    const stuck = [...this.#waiters.values()].filter(({ row }) =>
-      leadsToCycle(waitsOn, row, known),
+    const stuck = [...this.#waiters.values()].filter(
+      ({ row, senders }) => senders[0].cell !== undefined && leadsToCycle(waitsOn, row, known),
     );
     for (const waiters of stuck) {
-      for (const { cell } of waiters.senders) this.#exempt.set(cell.self, RECEIPTS_AFTER_A_CYCLE);
+      for (const { cell } of waiters.senders)
+        if (cell !== undefined) this.#exempt.set(cell.self, RECEIPTS_AFTER_A_CYCLE);
       this.#release(waiters);
     }
     if (this.#waiters.size > 0) this.#pollLater();
+  }
+
+  /** The bytes of the messages whose turns wait for receipts. */
+  #heldBytes(): number {
+    const { overflow } = this.#thread.view;
+    let bytes = 0;
+    for (const { senders } of this.#waiters.values())
+      for (const { cell } of senders) if (cell?.slot) bytes += overflow.lengthOf(cell.slot);
+    return bytes;
+  }
+
+  /** Ends all waits, because the mesh has stopped. Their messages were accepted. */
+  releaseAll(): void {
+    for (const waiters of this.#waiters.values()) this.#release(waiters);
   }
 
   #release({ target, senders, row }: Waiters): void {
     const { waitsOn } = this.#thread.view.registry;
     this.#waiters.delete(target.key);
     for (const { cell, resume } of senders) {
-      if (cell.alive && waitsOn[cell.self] === row) waitsOn[cell.self] = -1;
+      if (cell?.alive && waitsOn[cell.self] === row) waitsOn[cell.self] = -1;
       resume();
     }
   }

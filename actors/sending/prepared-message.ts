@@ -39,7 +39,7 @@ export class PreparedMessage {
   flags = 0;
   /** See `call-targets.ts`. */
   nameHash: number = NO_NAME;
-  /** It has found its target's mailbox full. */
+  /** It has found its target without capacity: see {@link CapacityCache}. */
   isTargetFull = false;
   readonly #thread: ThreadContext;
   readonly #frames: FrameRouter;
@@ -137,6 +137,11 @@ export class PreparedMessage {
         : this.#capacityCache.hasBehind(row, bytes, ahead)
     )
       return undefined;
+    if (!this.#capacityCache.isFull(row, bytes, ahead)) {
+      // A call of a named agent has no receipt that its caller could ignore.
+      this.isTargetFull = this.nameHash === NO_NAME;
+      return undefined;
+    }
     // The calls that wait for a row in a sector are in no agent's mailbox, so no policy drops them.
     const policy =
       this.nameHash !== NO_NAME && row === target ? "block" : plan.bounds.overflow[priority];
@@ -170,14 +175,14 @@ export class PreparedMessage {
   paced(receipt: Receipt, cell: AgentCell | undefined): Receipt {
     if (!this.isTargetFull && this.#outgoing.length === 0) return receipt;
     const { kind, target, priority, payload } = this.header;
-    if (cell === undefined || kind !== FrameKind.TELL) return receipt;
+    if ((cell === undefined && !this.#isMain) || kind !== FrameKind.TELL) return receipt;
     return this.pace(receipt, cell, target, priority, payload, this.nameHash, this.isTargetFull);
   }
 
   /** Like {@link paced}, for any tell with `payload` bytes. `isTargetFull`: it has found its target's mailbox full. */
   pace(
     receipt: Receipt,
-    cell: AgentCell,
+    cell: AgentCell | undefined,
     target: number,
     priority: number,
     payload: number,
@@ -185,7 +190,7 @@ export class PreparedMessage {
     isTargetFull: boolean,
   ): Receipt {
     // An agent's own mailbox can drain only once its turn ends.
-    if (target === cell.self) return receipt;
+    if (target === cell?.self) return receipt;
     const thread = this.#thread;
     const queueRow = queueRowOf(thread.view.topology, target, nameHash);
     if (!isTargetFull && !this.#outgoing.has(queueRow, priority)) return receipt;

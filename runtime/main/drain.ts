@@ -55,6 +55,7 @@ export function haltMain(mainServices: MainServices, isStop: boolean): void {
   takeLastFrames(dispatcher);
   if (isStop) mainServices.events.flush();
   dispatcher.asks.abandon();
+  dispatcher.outbox.receipts.releaseAll();
   gathers.abandon();
   mainServices.operations.agenda.abandon();
   mainServices.operations.delegations.abandon();
