@@ -9,7 +9,7 @@ import type {
 } from "../../api/actor/context.ts";
 import type { DelegationResult } from "../../api/actor/delegation.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import type { Receipt } from "../../api/actor/receipt.ts";
+import { ACCEPTED, type Receipt } from "../../api/actor/receipt.ts";
 import type { ActorRef, RoleRef, Target } from "../../api/actor/ref.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { AgentCell } from "./cell.ts";
@@ -133,6 +133,8 @@ export class MessageContext implements ActorContext {
 
   /** Apart from {@link tell}, where the closure would cost every message an allocation. */
   #tellOutsideTurn(target: Target, message: unknown, options: TellOptions | undefined): Receipt {
+    const isOfHook = this === this.#cell.context && this.#cell.isLoading;
+    if (isOfHook && this.#cell.host.repeatsOwnTell(this.#cell, target, message)) return ACCEPTED;
     this.#assertChangesKept();
     this.#keepOrder(target);
     return this.#asOwn((cell) => cell.tell(target, message, options));

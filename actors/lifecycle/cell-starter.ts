@@ -18,6 +18,7 @@ import type { CellStopper } from "./cell-stopper.ts";
 import type { CellTerminator } from "./cell-terminator.ts";
 import { markStarts, replaceEarlierStarts } from "./hook-starts.ts";
 import type { ActorLifecycleHooks, ActorLifecycleParts } from "./lifecycle-parts.ts";
+import { endStartTells } from "./start-tells.ts";
 
 /** The collaborators of {@link CellStarter}. */
 export interface CellStarterParts {
@@ -218,6 +219,7 @@ export class CellStarter {
   #ready(cell: AgentCell, state: unknown): void {
     const { view, mailboxes, runQueue } = this.#thread;
     cell.state = state;
+    endStartTells(cell);
     this.#parts.behaviorSwap.late(cell);
     view.registry.state[cell.self] = ACTIVE;
     cell.endWaits();

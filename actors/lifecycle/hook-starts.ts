@@ -4,6 +4,7 @@
  */
 import type { AgentCell } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
+import { endStartTells } from "./start-tells.ts";
 
 /** A point in an agent's life: the number of its latest timer, and the latest sequence number of its thread. */
 export interface StartMark {
@@ -28,6 +29,7 @@ export function replaceEarlierStarts(
   mark: StartMark,
   isOtherVersion: boolean,
 ): void {
+  endStartTells(cell);
   cell.ownTimers?.replace(mark.timer);
   const children = childrenOf(cells, cell);
   const spawned = children.filter((child) => isAfter(child, mark) && isOfHook(child));
@@ -43,6 +45,7 @@ export function replaceEarlierStarts(
 
 /** Ends the timers and children that a hook has started since `mark`, because its state is not used. */
 export function undoStarts(cells: CellTable, cell: AgentCell, mark: StartMark): void {
+  endStartTells(cell);
   cell.ownTimers?.endAfter(mark.timer);
   stopHookChildren(cells, cell, mark, markStarts(cell));
 }

@@ -1,5 +1,6 @@
 import type { Hooks } from "../hooks.ts";
 import type { Inbox } from "../messaging/inbox.ts";
+import type { PayloadReader } from "../messaging/payload-reader.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import type { BehaviorSwap, BehaviorSwapParts } from "./behavior-swap.ts";
 import type { ContextIntegrity } from "./context-integrity.ts";
@@ -25,6 +26,7 @@ export interface ActorLifecycleParts extends BehaviorSwapParts {
   readonly hooks: ActorLifecycleHooks;
   readonly outbox: Outbox;
   readonly inbox: Inbox;
+  readonly payloadReader: PayloadReader;
   readonly deathWatch: DeathWatch;
   readonly contextIntegrity: ContextIntegrity;
   readonly behaviorSwap: BehaviorSwap;

@@ -70,8 +70,10 @@ export function recoverThread(dispatcher: Dispatcher, death: Death): ThreadRecov
   abandonPredecessorLaters(dispatcher.thread);
   dispatcher.outbox.unsent.adopt(journal?.flush?.inherit(found.messages, outgoing) ?? outgoing);
   checkpoints.adopt(statesOfTheLiving(dispatcher, found.checkpoints));
+  dispatcher.lifecycle.startTells.setRecovered(messages, poison);
   return {
     redeliver() {
+      dispatcher.lifecycle.startTells.setRecovered([], new Set());
       const { words } = view.custody;
       const earlier = found.messages.filter((slot) => words[slot + SLOT_DEATHS] > 0);
       redeliver(dispatcher, messages, suspects, poison, death.current - 1);

@@ -149,6 +149,7 @@ export class ThreadComponents {
       stopHooks,
       outbox,
       inbox,
+      payloadReader,
       deathWatch,
       contextIntegrity,
       behaviorSwap,
