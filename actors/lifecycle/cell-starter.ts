@@ -161,7 +161,7 @@ export class CellStarter {
     const mark = markStarts(cell);
     const finish = (state: unknown): void => {
       cell.state = state;
-      replaceEarlierStarts(this.#cells, cell, mark, false);
+      replaceEarlierStarts(this.#cells, cell, mark, "behavior");
     };
     const named = this.#name(cell.self);
     this.#parts.stopHooks.cleanUp(cell, cell.behavior, cell.state, { reason: "rolled-back" });

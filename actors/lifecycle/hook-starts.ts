@@ -19,26 +19,26 @@ export function markStarts({ ownTimers, host }: AgentCell): StartMark {
 
 /**
  * Call when the hook has returned its state. If it has spawned children since `mark`, stops those of earlier hooks, and any
- * other child that it has spawned again: one with the same name or behavior. Timers follow `CellTimers.replace`.
+ * other child that it has spawned again. Timers follow `CellTimers.replace`.
  *
- * Another version of a module has other behavior objects. So with `isOtherVersion`, all unnamed children count as the same.
+ * `sameBy` says which children count as the same. Another version of a module has other behavior objects, so a reload
+ * compares names, and all children without one are alike.
  */
 export function replaceEarlierStarts(
   cells: CellTable,
   cell: AgentCell,
   mark: StartMark,
-  isOtherVersion: boolean,
+  sameBy: "behavior" | "name",
 ): void {
   endStartTells(cell);
   cell.ownTimers?.replace(mark.timer);
   const children = childrenOf(cells, cell);
   const spawned = children.filter((child) => isAfter(child, mark) && isOfHook(child));
   if (spawned.length === 0) return;
-  const behaviors = new Set(spawned.map(({ origin }) => origin));
-  const names = new Set(spawned.map(({ extras }) => extras?.childName));
-  if (!isOtherVersion) names.delete(undefined);
-  const isReplaced = (child: AgentCell): boolean =>
-    isOfHook(child) || behaviors.has(child.origin) || names.has(child.extras?.childName);
+  const keyOf = ({ origin, extras }: AgentCell): unknown =>
+    sameBy === "name" ? extras?.childName : origin;
+  const keys = new Set(spawned.map(keyOf));
+  const isReplaced = (child: AgentCell): boolean => isOfHook(child) || keys.has(keyOf(child));
   for (const child of children)
     if (!isAfter(child, mark) && isReplaced(child)) stop(cells, cell, child);
 }

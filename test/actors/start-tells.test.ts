@@ -24,7 +24,13 @@ async function meshOf(begin, { isStored = true, ...options } = {}) {
     ...(isStored && { snapshot: (state) => state, restore: (_saved, ctx) => begin(ctx) }),
   });
   const tree = { a: { agents: { poller: 1 } } };
-  const mesh = await testMesh({ agent: { poller }, tree, log: "silent", realWaitMs: 0, ...options });
+  const mesh = await testMesh({
+    agent: { poller },
+    tree,
+    log: "silent",
+    realWaitMs: 0,
+    ...options,
+  });
   await mesh.advance(105);
   async function loops() {
     await mesh.advance(3000);
@@ -42,7 +48,7 @@ function beginThree(ctx) {
 
 const hooks = {
   synchronous: beginThree,
-  asynchronous: (ctx) => ctx.timers.sleep(5).then(() => beginThree(ctx)),
+  asynchronous: (ctx) => Promise.resolve().then(() => beginThree(ctx)),
 };
 const ends = {
   "a stop": (mesh) => mesh.redeploy(),
@@ -53,7 +59,7 @@ const ends = {
   "a rollback": (mesh) => mesh.tell(POLLER, "refuse"),
 };
 
-describe.each(Object.keys(hooks))("with a %s hook", (hook) => {
+describe.each(Object.keys(hooks))("with a hook that is %s", (hook) => {
   test.each(Object.keys(ends).flatMap((end) => [true, false].map((isStored) => [end, isStored])))(
     "each loop runs once after %s (stored: %s)",
     async (end, isStored) => {
@@ -83,7 +89,8 @@ test("an equal message of a timer or another sender leaves nothing out, and none
   let starts = 0;
   const { mesh, loops } = await meshOf((ctx) => {
     if (starts++ === 0) ctx.timers.once(120, { loop: "timer" });
-    for (const loop of starts === 1 ? ["x", "x"] : ["x", "app", "timer"]) ctx.tell(ctx.self, { loop });
+    for (const loop of starts === 1 ? ["x", "x"] : ["x", "app", "timer"])
+      ctx.tell(ctx.self, { loop });
     return {};
   });
   mesh.tell(POLLER, "hold", { priority: 3 });

@@ -39,7 +39,10 @@ async function start(receivers, bytes, behavior, options) {
   });
   const mesh = await testMesh({
     agent: { sink, producer },
-    tree: { farm: { clusters: 10, agents: { sink: receivers / 10 } }, hq: { agents: { producer: 1 } } },
+    tree: {
+      farm: { clusters: 10, agents: { sink: receivers / 10 } },
+      hq: { agents: { producer: 1 } },
+    },
     workers: 2,
     custodyBytes: 4 * MIB,
     overflowBytes: OVERFLOW_BYTES,

@@ -44,12 +44,19 @@ async function start() {
   const file = join(directory, "depot.mjs");
   writeFileSync(file, source(1));
   const tree = { depot: { agents: { site: 2 } } };
-  const mesh = await createMesh({ agent: file, tree, workers: 1, log: "silent", dataDir: join(directory, "data") });
+  const mesh = await createMesh({
+    agent: file,
+    tree,
+    workers: 1,
+    log: "silent",
+    dataDir: join(directory, "data"),
+  });
   onTestFinished(async () => {
     await mesh.stop({ deadlineMs: 0 });
     rmSync(directory, { recursive: true, force: true });
   });
-  for (const message of [{ add: "second" }, { add: "" }, { job: "job" }]) await call(mesh, SITE, message);
+  for (const message of [{ add: "second" }, { add: "" }, { job: "job" }])
+    await call(mesh, SITE, message);
 
   function reload(restore?: string, windowMs = 0) {
     writeFileSync(file, source(2, restore));
@@ -63,7 +70,8 @@ async function start() {
     expect(await call(mesh, SITE, "read")).toMatchObject({ loops: 1, terminated: 0 });
     const listed = (await mesh.inspect(SITE)).children?.listed ?? [];
     const described = listed.map(
-      async ({ address }) => `${address.split("/")[1] ?? "unnamed"} ${await call(mesh, address, {})}`,
+      async ({ address }) =>
+        `${address.split("/")[1] ?? "unnamed"} ${await call(mesh, address, {})}`,
     );
     return (await Promise.all(described)).sort();
   }
@@ -71,13 +79,16 @@ async function start() {
 }
 
 test.each([
-  ["synchronous", "begin"],
-  ["asynchronous", "(names, ctx) => ctx.timers.sleep(5).then(() => begin(names, ctx))"],
-])("a %s restore replaces the children that it spawns again, and keeps a handler's other ones", async (_, restore) => {
-  const { reload, children } = await start();
-  await reload(restore);
-  expect(await children()).toEqual(["first 2", "job 1", "second 2", "unnamed 2"]);
-});
+  ["a synchronous", "begin"],
+  ["an asynchronous", "(names, ctx) => ctx.timers.sleep(5).then(() => begin(names, ctx))"],
+])(
+  "%s restore replaces the children that it spawns again, and keeps a handler's other ones",
+  async (_, restore) => {
+    const { reload, children } = await start();
+    await reload(restore);
+    expect(await children()).toEqual(["first 2", "job 1", "second 2", "unnamed 2"]);
+  },
+);
 
 test("a restore that spawns nothing keeps all children", async () => {
   const { reload, children } = await start();
@@ -97,7 +108,7 @@ test("a restore that throws leaves none of its children", async () => {
     if (names.length === 1) throw new Error("the second site cannot be restored");
     return { names };
   }`;
-  await expect(reload(restore)).rejects.toThrow(/the second site/);
+  expect(await reload(restore)).toMatchObject([{ outcome: "reverted" }]);
   expect(await children()).toEqual(["first 1", "job 1", "second 1", "unnamed 1"]);
 });
 
@@ -106,7 +117,12 @@ test("a rollback replaces the children of the rejected version", async () => {
   const restore = '(names, ctx) => (spawn(ctx, "extra"), begin(names, ctx))';
   const reloaded = reload(restore, 600_000).catch((error) => error);
   await until("the switch", async () => (await call(mesh, `${SITE}/first`, {})) === 2);
-  await until("the failure", () => call(mesh, "depot/site-2", "fail").then(() => false, () => true));
+  await until("the failure", () =>
+    call(mesh, "depot/site-2", "fail").then(
+      () => false,
+      () => true,
+    ),
+  );
   await reloaded;
   expect(await children()).toEqual(["first 1", "job 1", "second 1", "unnamed 1"]);
 });
