@@ -3,9 +3,9 @@
  * their loss is logged. Their numbers are in shared memory, where main and the thread's successor read them.
  */
 import { deadlineError, type MeshError } from "../../api/actor/errors.ts";
+import type { SuspendedWait } from "../../coordination/deadlocks/wait-edges.ts";
 import { CONTROL_OPEN_LATERS } from "../../mailbox/layout.ts";
 import type { OriginId } from "../../mailbox/origin-id.ts";
-import { type SuspendedWait, suspendWait } from "../messaging/ask-cycles.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { ThreadView } from "../thread/memory.ts";
 import type { AgentCell, TurnEnvelope } from "./cell.ts";
@@ -28,7 +28,7 @@ export class OpenLater {
   /** For an ask: its sender, sequence number and creation time, by which an abort names it. */
   readonly ask: OriginId | undefined;
   /** The wait of the turn that has asked, if there is one. */
-  readonly wait: SuspendedWait | undefined;
+  wait: SuspendedWait | undefined = undefined;
   /** Its promise is that of an ask, so it runs none of the agent's code. */
   readonly isRelay: boolean;
   /** Called if the promise is collected after {@link release}, so that it can never settle. */
@@ -52,7 +52,6 @@ export class OpenLater {
     this.envelope.detach();
     this.deadlineMs = cell.deadlineMs;
     this.ask = ask;
-    this.wait = ask && suspendWait(cell.host.thread, cell.slot);
     this.isRelay = cell.more.lastAsk === promise;
     this.#promise = promise;
     this.#controller = cell.more.controller;

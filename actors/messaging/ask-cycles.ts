@@ -1,4 +1,5 @@
 import { AskCycleError } from "../../api/actor/errors.ts";
+import type { SuspendedWait, Wait } from "../../coordination/deadlocks/wait-edges.ts";
 import { STARTING } from "../../coordination/registry/agent-state.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
@@ -8,13 +9,6 @@ import { GATEWAY_IDS } from "./gateway.ts";
 
 /** Time that the turn of an ask gets to end without awaiting it, ms. */
 const CONFIRM_MS = 1;
-
-/** An ask in the wait graph. */
-export interface Wait {
-  readonly asker: number;
-  readonly target: number;
-  readonly edge: number;
-}
 
 /**
  * For an ask that has closed a cycle of waits: calls `onCycle` if its turn goes on to wait and the cycle still exists.
@@ -44,11 +38,6 @@ export function confirmCycle(
 /** The error that names a cycle, given as its agents' rows. */
 export function cycleError(view: AddressView, agents: readonly number[]): AskCycleError {
   return new AskCycleError(agents.map((agent) => addressIn(view, agent)));
-}
-
-/** The wait of an agent for an answer that outlives its turn. `version` is that of its edge. */
-export interface SuspendedWait extends Wait {
-  readonly version: number;
 }
 
 /**

@@ -1,7 +1,7 @@
 import type { AskOptions } from "../../api/actor/context.ts";
 import { UndeliverableError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
-import { NO_EDGE } from "../../coordination/deadlocks/wait-edges.ts";
+import { NO_EDGE, type Wait } from "../../coordination/deadlocks/wait-edges.ts";
 import { STARTING } from "../../coordination/registry/agent-state.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import { isAtMessage } from "../cell/current-message.ts";
@@ -11,7 +11,7 @@ import { checkAskOptions, deadlineAfter } from "../sending/send-options.ts";
 import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { type Aborts, AskRecall, RECALLED } from "./aborts.ts";
-import { confirmCycle, cycleError, type Wait } from "./ask-cycles.ts";
+import { confirmCycle, cycleError } from "./ask-cycles.ts";
 import { type CapabilityGuard, isEnclosing } from "./capability-guard.ts";
 import type { PendingAsks } from "./pending-asks.ts";
 

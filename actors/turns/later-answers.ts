@@ -9,6 +9,7 @@ import type { AgentCell } from "../cell/cell.ts";
 import { closeLater, OpenLater, openLater } from "../cell/open-laters.ts";
 import { warnOncePerWorker } from "../cell/warn-once.ts";
 import type { Hooks } from "../hooks.ts";
+import { suspendWait } from "../messaging/ask-cycles.ts";
 import { failureText, MAX_REASON } from "../messaging/failure-text.ts";
 import type { Asker, ReplyRouter } from "../messaging/reply-router.ts";
 import { type LaterStatesParts, saveChanges } from "./later-states.ts";
@@ -69,6 +70,7 @@ export class LaterAnswers {
     const [, sequence, createdMs] = firstNameAt(view.custody, cell.slot + SLOT_FRAME);
     const source = view.custody.sourceOf(cell.slot);
     const later = new OpenLater(cell, promise, isAsk ? [source, sequence, createdMs] : undefined);
+    if (isAsk) later.wait = suspendWait(thread, cell.slot);
     const laters = openLater(later);
     const recipient = isAsk ? this.#asker(cell, laters) : this.#teller(cell, source);
     later.isAskedByAgent = isAsk && source !== view.topology.orchestrator;

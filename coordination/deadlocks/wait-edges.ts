@@ -28,6 +28,18 @@ export interface WaitGraphSize {
   readonly edgesPerThread: number;
 }
 
+/** An ask in the wait graph. */
+export interface Wait {
+  readonly asker: number;
+  readonly target: number;
+  readonly edge: number;
+}
+
+/** The wait for an answer that outlives its turn. `version` is that of its edge. */
+export interface SuspendedWait extends Wait {
+  readonly version: number;
+}
+
 const EDGE_WORDS = 4;
 const VERSION = 0;
 const ASKER = 1;

@@ -9,7 +9,7 @@ import { embargoUntil, MAX_AHEAD_MS, NO_EMBARGO } from "../../mailbox/embargo.ts
 import { FrameFlag } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import type { EventFate, HeldEvents } from "../../network/nodes/replication/held-events.ts";
+import type { EventFate, HeldEvents } from "../../network/nodes/gateway/held-events.ts";
 import type { StoredEvent } from "../../storage/journal/journal-recovery.ts";
 
 const UNDECODABLE = "events of ctx.emit were dropped, because they could not be decoded";

@@ -9,7 +9,7 @@ import type { NamedModuleOptions } from "../../named/module-options.ts";
 import { countNamed } from "../../named/stores/cut-counts.ts";
 import type { PostgresStore } from "../../named/stores/postgres-store.ts";
 import type { AgentStore } from "../../named/stores/store.ts";
-import { isConfirmed } from "../../network/nodes/replication/confirmed-calls.ts";
+import { isConfirmed } from "../../network/nodes/gateway/confirmed-calls.ts";
 import type { MeshJournal } from "../../storage/journal/journal.ts";
 import type { Settings } from "../config/options.ts";
 import { openStore } from "../data/agent-store.ts";

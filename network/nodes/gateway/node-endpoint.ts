@@ -20,12 +20,12 @@ import type {
 } from "../../../storage/journal/orphaned-journal.ts";
 import type { ConflictReporter } from "../../../supervisors/conflicts/conflict-reporter.ts";
 import type { SharedAgenda } from "../leases/shared-agenda.ts";
-import { type Confirm, callConfirmer } from "../replication/confirmed-calls.ts";
-import { HeldEvents } from "../replication/held-events.ts";
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
 import { NodeRpc } from "../transport/node-rpc.ts";
+import { type Confirm, callConfirmer } from "./confirmed-calls.ts";
 import { type CompareDiverged, divergences } from "./divergences.ts";
 import type { Gossip } from "./gossip.ts";
+import { HeldEvents } from "./held-events.ts";
 import { type MoveBarriers, moveBarriers } from "./move-barriers.ts";
 import { NodeGateway, type NodeGatewayParts } from "./node-gateway.ts";
 import type { AgentOutcomes } from "./operation-records.ts";
