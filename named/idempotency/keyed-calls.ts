@@ -176,8 +176,9 @@ export function onceByKey(
         isRunCall ||
         first.digest === digest ||
         first.digest === digestOf(codec.copyOf(args, "arguments"));
-      if (isSame) return first.result;
-      throw keyReused(transaction.action, ctx.address);
+      if (!isSame) throw keyReused(transaction.action, ctx.address);
+      transaction.repeatsCancelledCall = first.wasCancelled === true;
+      return first.result;
     }
     if (mustJoin && transaction.run?.stored === undefined) {
       const text = `the run of ${transaction.action} was deleted when ${ctx.address} was reset or destroyed; its finished steps were not undone`;

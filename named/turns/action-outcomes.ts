@@ -429,13 +429,17 @@ export class ActionOutcomes {
     const kind = this.frameKind(cell);
     const place =
       kind === FrameKind.ASK ? activation.subscribers?.placeAfter(transaction) : undefined;
-    const isMarked = isUnchangedCall && kind === FrameKind.ASK;
+    const wasCancelled =
+      transaction.repeatsCancelledCall || transaction.run?.cancellation.isDelivered === true;
+    const isMarked = (isUnchangedCall || wasCancelled) && kind === FrameKind.ASK;
     if (place === undefined && !isMarked) {
       if (result === undefined || kind === FrameKind.TELL) return undefined;
       if (typeof result === "number" || typeof result === "boolean") return ready(result);
     }
     if (kind === FrameKind.ASK) {
-      const reply = isMarked ? { result, isUnchanged: true } : resultReply(result, place);
+      const reply = isMarked
+        ? { result, ...place, isUnchanged: isUnchangedCall, wasCancelled }
+        : resultReply(result, place);
       return ready(this.#parts.results.fit(reply, place));
     }
     return ready(this.#parts.results.fitOutcome(result));

@@ -3,15 +3,22 @@ import { describe, expect, test } from "vitest";
 import { defineKind } from "../../dist/index.js";
 import { account, start } from "../support/runs.ts";
 
+let finishWaiting = () => {};
+
 const hotel = defineKind({
   state: () => ({ booked: 0 }),
   actions: {
     book: (ctx) => ctx.sleep(2000).then(() => ++ctx.state.booked),
-    insist: (ctx) =>
-      ctx
-        .sleep(2000)
-        .catch(() => {})
-        .then(() => ++ctx.state.booked),
+    undo: (ctx) =>
+      ctx.sleep(2000).then(
+        () => ++ctx.state.booked,
+        () => 0,
+      ),
+    // A cancellation does not reach an action that waits outside `ctx`.
+    async insist(ctx) {
+      await new Promise((resolve) => (finishWaiting = resolve));
+      return ++ctx.state.booked;
+    },
     rest: (ctx) => ctx.sleep(5000),
     booked: (ctx) => ctx.state.booked,
   },
@@ -41,6 +48,7 @@ const STOPS = {
 const BOOKINGS = {
   call: (ctx) => ctx.get(hotel, "h").book(),
   "call with ctx.signal": (ctx) => ctx.get(hotel, "h", { signal: ctx.signal }).book(),
+  "call that catches the cancellation and returns": (ctx) => ctx.get(hotel, "h").undo(),
   task: (ctx) => ctx.delegate(hotel).book(),
   sleep: (ctx) => ctx.sleep(2000),
 };
@@ -55,7 +63,9 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
     CALLERS[caller](mesh, abort.signal).catch(() => {});
     await mesh.advance(500);
     stop(mesh, abort);
-    await mesh.advance(500);
+    await mesh.advance(250);
+    finishWaiting();
+    await mesh.advance(250);
     const outcome = [await job.result(), await balance()];
     await mesh.advance(10_000);
     expect([await runs(), await mesh.deadLetters.list()]).toEqual([[], []]);
@@ -81,6 +91,7 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
   test.each([
     ["book", false, ["gave up", 100, 0]],
     ["book", true, ["gave up", 100, 0]],
+    ["undo", false, ["gave up", 100, 0]],
     ["insist", false, ["booked", 70, 1]],
   ])("aborts %s by the call's own signal; busy: %s", async (action, isHotelBusy, expected) => {
     const own = new AbortController();

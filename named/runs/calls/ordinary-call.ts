@@ -16,7 +16,7 @@ import { outlastTrouble } from "./trouble-retries.ts";
 
 /**
  * Sends the call so that it takes effect once, also if its action runs again. Resolves with the agent's reply, also if
- * the call has finished although it was stopped. Rejects with the agent's error, as `ctx.ask` does, or with
+ * the call has finished before it could be stopped. Rejects with the agent's error, as `ctx.ask` does, or with
  * MESH_CALL_UNCERTAIN.
  */
 export async function ordinaryCall(
@@ -46,12 +46,19 @@ export async function ordinaryCall(
   transaction.waits.open++;
   ordinaryCalls.add(open);
   try {
-    if (isKeyed) return await keyedCall(parts, run, wait, target, call, kept);
-    const answer = await (wasSent
-      ? custodyLog.answerTo(entry, cell, timeoutMs)
-      : parts.largeArguments.ask(cell, target, call, kept));
-    const reply = replyIn(parts, wait, target, call, answer);
-    return reply instanceof Promise ? await reply : reply;
+    let reply: unknown;
+    if (isKeyed) reply = keyedCall(parts, run, wait, target, call, kept);
+    else {
+      const answer = await (wasSent
+        ? custodyLog.answerTo(entry, cell, timeoutMs)
+        : parts.largeArguments.ask(cell, target, call, kept));
+      reply = replyIn(parts, wait, target, call, answer);
+    }
+    if (reply instanceof Promise) reply = await reply;
+    if (!open.isStopped || Object(reply).wasCancelled !== true) return reply;
+    // As for a child: an action that has caught the cancellation has undone its work, whatever it returns.
+    entry.isUnchanged = true;
+    throw signal?.reason;
   } catch (error) {
     if (!open.isStopped) throw error;
     entry.isUnchanged ||= error instanceof UndeliverableError;
@@ -106,8 +113,10 @@ export function replyIn(
   answer: Answer,
 ): unknown {
   const large = largeReplyOf(answer);
-  if (large !== undefined)
+  if (large !== undefined) {
+    wait.isFetched = true;
     return fetchedAnswer(parts, target, large).then((it) => replyIn(parts, wait, target, call, it));
+  }
   const reply = answer.state === 1 ? answer.value : null;
   if (typeof reply !== "object") return reply;
   const { error, isUnchanged } = Object(reply);
