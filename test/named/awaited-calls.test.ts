@@ -139,9 +139,22 @@ describe.each(Object.keys(RERUNS))("an ordinary action that runs again %s", (way
     expect([outcome, await balance()]).toEqual(["MESH_CALL_UNCERTAIN", 69.5]);
   });
 
+  test.each([300_000, 5_000_000])("gets a result of %i bytes again", async (bytes) => {
+    const { outcome, balance } = await rerun(
+      async (ctx) => {
+        await ctx.get(account, "b").debit(30);
+        const { length } = await ctx.get(slow, "x").large(bytes);
+        await ctx.sleep(900);
+        return length;
+      },
+      { kinds: { slow } },
+    );
+    expect([outcome, await balance()]).toEqual([bytes, 69.5]);
+  });
+
   test("fails if its history was too large to keep", async () => {
     const work = andWait(async (ctx) => {
-      for (let i = 0; i < 100; i++) await ctx.get(slow, "x").large(50_000);
+      for (let i = 0; i < 40; i++) await ctx.get(slow, "x").large(1_000_000);
       await ctx.get(account, "b").debit(30);
     });
     const { outcome, balance } = await rerun(work, { kinds: { slow } });

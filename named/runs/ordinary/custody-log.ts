@@ -23,12 +23,17 @@ import type { SentAsk, SentAsks } from "./sent-asks.ts";
 
 /** Notes may fill this share of the custody that states leave. The rest is for the calls that their actions await. */
 const CUSTODY_SHARE = 5 / 8;
-/** A larger note would not fit a slot, bytes. */
+/** A larger note would not fit a slot, and is kept in parts, bytes. */
 const MAX_NOTE_BYTES = 255 * 1024;
 const NOTHING = new Uint8Array(0);
 
-/** What a note has: changed entries; the id of the ask of the entry at `subject`; the answer of the agent `subject`. */
-const Topic = { ENTRIES: 0, ASK: 1, ANSWER: 2 } as const;
+/**
+ * What a note has: changed entries; the id of the ask of the entry at `subject`; the answer of the agent `subject`; the
+ * part number `subject` of the next note's bytes.
+ */
+const Topic = { ENTRIES: 0, ASK: 1, ANSWER: 2, PART: 3 } as const;
+/** Is added to the topic of a note whose bytes begin in parts. */
+const HAS_PARTS = 4;
 /** The values of an ask's `SLOT_AUX`, besides 0. */
 const Notes = { COMPLETE: 1, INCOMPLETE: 2 } as const;
 
@@ -73,16 +78,16 @@ export class CustodyLog {
     this.#slots.push(slot);
     this.#bytes += CUSTODY_MIN_SLOT_BYTES + bytes.length;
     if (topic === Topic.ASK) this.#addAsk(subject, id);
-    else if (topic === Topic.ANSWER) (this.#allAsks.get(id) as Ask).answerSlot = slot;
+    else if (topic % HAS_PARTS === Topic.ANSWER) (this.#allAsks.get(id) as Ask).answerSlot = slot;
   }
 
   /** The history as it was last written. */
   read(): { readonly first: FirstValues; readonly entries: Entry[] } {
-    const { thread, codec } = this.#parts;
+    const { codec } = this.#parts;
     const entries: Entry[] = [];
     let first: FirstValues = {};
     for (const slot of this.#slots) {
-      const { topic, bytes } = noteIn(thread.view.custody, slot);
+      const { topic, bytes } = this.#wholeNoteIn(slot);
       if (topic !== Topic.ENTRIES) continue;
       const [dateMs, seed, ...changed] = codec.decode(bytes) as [number, string, ...Entry[]];
       first = { dateMs: dateMs || undefined, seed: seed || undefined };
@@ -125,14 +130,14 @@ export class CustodyLog {
   /** Waits for the answer to the ask that an earlier attempt {@link hasSent}. Settles as `ctx.ask` does. */
   async answerTo({ position }: Entry, { self }: AgentCell, timeoutMs: number): Promise<Answer> {
     const { thread, codec } = this.#parts;
-    const { replyRouter, context, view } = thread;
+    const { replyRouter, context } = thread;
     const ask = this.#asks[position];
     const { promise, resolve, reject } = new Deferred<Answer>();
     const deadlineMs = deadlineAfter(context.nowMs, timeoutMs);
     const id = replyRouter.asks.open(self, -1, context.nowMs, deadlineMs, resolve, reject);
     ask.waitingId = id;
     if (ask.answerSlot !== 0) {
-      const { subject: agent, bytes } = noteIn(view.custody, ask.answerSlot);
+      const { subject: agent, bytes } = this.#wholeNoteIn(ask.answerSlot);
       const [trinary, flag, value] = codec.decode(bytes) as [number, number, unknown];
       // An agent of this worker has its answer noted before its change is on disk.
       committedSoon(thread).then(
@@ -155,16 +160,35 @@ export class CustodyLog {
     this.#allAsks.add(ask);
   }
 
-  /** Returns the note's slot, or FULL if it is not kept. */
+  #wholeNoteIn(slot: number): TurnNote {
+    const { custody } = this.#parts.thread.view;
+    const note = noteIn(custody, slot);
+    if (note.topic < HAS_PARTS) return note;
+    const last = this.#slots.indexOf(slot);
+    const count = noteIn(custody, this.#slots[last - 1]).subject + 1;
+    const parts = this.#slots.slice(last - count, last).map((each) => noteIn(custody, each).bytes);
+    return { ...note, topic: note.topic - HAS_PARTS, bytes: Buffer.concat([...parts, note.bytes]) };
+  }
+
+  /** Returns the note's slot, or FULL if it is not kept. It follows its parts, so that a crash leaves no half note. */
   #note(note: TurnNote, waitsForCommit: boolean): number {
+    if (note.bytes.length <= MAX_NOTE_BYTES) return this.#keep(note, waitsForCommit);
+    let rest = note.bytes;
+    for (let subject = 0; rest.length > MAX_NOTE_BYTES; subject++) {
+      const bytes = rest.subarray(0, MAX_NOTE_BYTES);
+      this.#keep({ topic: Topic.PART, subject, id: 0, bytes }, waitsForCommit);
+      rest = rest.subarray(MAX_NOTE_BYTES);
+    }
+    return this.#keep({ ...note, topic: note.topic + HAS_PARTS, bytes: rest }, waitsForCommit);
+  }
+
+  #keep(note: TurnNote, waitsForCommit: boolean): number {
     const { view, checkpoints, counters, context } = this.#parts.thread;
     const { custody } = view;
     if (!isUnfinished(custody, this.message) || this.isIncomplete) return FULL;
     this.#bytes += CUSTODY_MIN_SLOT_BYTES + note.bytes.length;
     const fits =
-      this.#bytes <= MAX_ORDINARY_BYTES &&
-      note.bytes.length <= MAX_NOTE_BYTES &&
-      custody.hasShareLeft(CUSTODY_SHARE, checkpoints.words);
+      this.#bytes <= MAX_ORDINARY_BYTES && custody.hasShareLeft(CUSTODY_SHARE, checkpoints.words);
     const cycle = waitsForCommit ? counters.cycle : 0;
     const slot = fits ? keepNote(custody, this.message, note, cycle) : FULL;
     custody.words[this.message.slot + SLOT_AUX] = slot === FULL ? Notes.INCOMPLETE : Notes.COMPLETE;
