@@ -348,6 +348,8 @@ export interface JournalHooks {
   hasRoomForDead(length: number): boolean;
   /** Ends a journaled message on this node only, because another node is responsible for it. */
   handOver(name: MessageName): void;
+  /** Ends a journaled message without handling it. */
+  end(name: MessageName): void;
   readonly origins: OriginWaits;
   /** Only a worker has one. */
   readonly flush: FlushHooks | undefined;

@@ -132,6 +132,11 @@ export function isMarkedTell(type: number): boolean {
   return (type & KIND_AND_MARKED) === MARKED_TELL;
 }
 
+/** Whether a header's type word is that of a durable or a marked tell. */
+export function isJournaledTell(type: number): boolean {
+  return frameKind(type) === FrameKind.TELL && (frameFlags(type) & JOURNALED) !== 0;
+}
+
 /** The `source` of a frame that comes from outside the mesh. */
 export const NOBODY = -1;
 

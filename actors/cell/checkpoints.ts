@@ -76,7 +76,7 @@ export class Checkpoints {
 
   /** Saves the agent's snapshot with the open cycle, because code outside a turn has sent what the state may record. */
   takeWithCycle(cell: AgentCell): void {
-    this.#due.add(cell);
+    if (cell.behavior.snapshot !== undefined) this.#due.add(cell);
   }
 
   /** Before the commit: takes those snapshots. That of an agent with an open turn comes at the turn's end. */
@@ -153,9 +153,9 @@ export class Checkpoints {
     this.#thread.touch();
   }
 
-  /** Frees a prepared snapshot whose turn has failed after all. */
+  /** Frees a prepared snapshot whose turn has failed after all. 0 stands for none. */
   discard(agent: number, slot: number): void {
-    if (slot !== this.#slots[agent]) this.#thread.view.custody.free(slot);
+    if (slot !== 0 && slot !== this.#slots[agent]) this.#thread.view.custody.free(slot);
   }
 
   /** Whether the newest snapshot is that of the agent's present state. */

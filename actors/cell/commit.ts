@@ -53,7 +53,7 @@ export class Commit {
   /** Undefined once they have been sent. */
   sends: readonly PendingSend[] | undefined;
   /** Those that were sent without a record against repeats, which they need only if the turn stays open. */
-  unrecorded: readonly PendingSend[] | undefined = undefined;
+  unrecorded: PendingSend[] | undefined = undefined;
   /** The journal gets the snapshot at once, and the answer waits until everything so far is on disk. */
   readonly isDurable: boolean;
   readonly listener: SnapshotListener | undefined;

@@ -56,9 +56,9 @@ export class MessageContext implements ActorContext {
     }
   }
 
-  /** A message must not overtake those that the suspended turn has deferred for its target. */
+  /** A message must not overtake those that the suspended turn has staged for its target. */
   #keepOrder(target: Target): void {
-    if (this.#isBesideTurn) this.#cell.host.sendDeferredTo(this.#cell, target);
+    if (this.#isBesideTurn) this.#cell.host.sendStagedTo(this.#cell, target);
   }
 
   /** What a continuation sends must not outlast the change that it reports. */

@@ -9,7 +9,8 @@ import type { ThreadContext } from "../thread/context.ts";
 import type { ThreadView } from "../thread/memory.ts";
 import type { AgentCell, TurnEnvelope } from "./cell.ts";
 
-const LOST = "their results are lost, and their messages are not redelivered";
+const LOST =
+  "their results are lost, and only durable messages and the tells of stored turns are kept";
 
 /** Reports the promises that were collected. It must not keep a `later` alive, whose agent's state may refer to the promise. */
 const collected = new FinalizationRegistry<WeakRef<OpenLater>>((later) =>
@@ -32,6 +33,8 @@ export class OpenLater {
   onCollected: (() => void) | undefined = undefined;
   /** Gives the asker an error, if it still waits. */
   fail: ((error: unknown) => void) | undefined = undefined;
+  /** Set if its message is unfinished: see `later-messages.ts`. */
+  finishMessage: ((isSaved: boolean) => void) | undefined = undefined;
   /** A rollback has dropped changes that may be those of this promise. */
   mayHaveLostChange = false;
   /** Set once the state has been replaced: whether a continuation has changed the old one since. */
@@ -87,6 +90,8 @@ export class OpenLaters {
   readonly all: Set<OpenLater> = new Set();
   /** The number of them whose asker waits. */
   owed = 0;
+  /** The number of them whose message is unfinished. */
+  unfinished = 0;
   /** What continues when the agent's suspended turn has ended. */
   afterTurn: (() => void)[] = [];
   /** Set while a turn is suspended: whether the state has changed since that turn first waited. */
@@ -104,11 +109,19 @@ export function openLater(later: OpenLater): OpenLaters {
   return more.laters;
 }
 
-/** Call when a `later` has settled and its changes are saved, or when it can never settle. */
-export function closeLater(later: OpenLater): void {
+/** Has {@link closeLater} finish the message of a `later`, unless `finishMessage` is undefined. */
+export function keepMessage(later: OpenLater, finishMessage: OpenLater["finishMessage"]): void {
+  later.finishMessage = finishMessage;
+  if (finishMessage !== undefined) (later.cell.more.laters as OpenLaters).unfinished++;
+}
+
+/** Call when a `later` has settled and its changes are saved (`isSaved`), or when that can no longer happen. */
+export function closeLater(later: OpenLater, isSaved: boolean): void {
   const { cell } = later;
   const { laters } = cell.more;
   if (laters?.all.delete(later) !== true) return;
+  if (later.finishMessage !== undefined) laters.unfinished--;
+  later.finishMessage?.(isSaved);
   if (laters.all.size === 0) cell.more.laters = undefined;
   count(cell, -1);
 }
@@ -126,7 +139,7 @@ export function abandonLaters(cell: AgentCell, ending: string, error: MeshError)
   for (const later of all) {
     later.abort(error);
     later.fail?.(error);
-    closeLater(later);
+    closeLater(later, false);
   }
   const text = `the agent was ${ending} with promises of later() open; ${LOST}`;
   cell.log.warn({ count: all.length }, text);

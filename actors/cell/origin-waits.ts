@@ -2,7 +2,7 @@
  * A turn may begin before the turn that sent or scheduled its message is on disk. If a crash loses both, the message is
  * made again with another `originId`. So code that reads that id waits for the disk, and other code does not.
  */
-import { FrameFlag } from "../../mailbox/frame.ts";
+import { FrameFlag, isMarkedTell } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { JournalHooks } from "../hooks.ts";
@@ -12,12 +12,23 @@ import { isOutside } from "../thread/message-id.ts";
 /** Delay before the journal's ring is tried again, ms. */
 const RETRY_MS = 1;
 
+/** Maximum number of texts that a thread remembers. A program has more only if it generates its handlers. */
+const MAX_TEXTS = 1024;
+
+/** A handler or an action. */
+interface Reader {
+  readonly namesId: boolean;
+  /** Undefined until its first message, which waits in any case. */
+  readsId: boolean | undefined;
+}
+
 /** Which code reads `originId`, and which messages of one thread no crash can undo any more. */
 export class OriginWaits {
   readonly #thread: ThreadContext;
   readonly #journal: Pick<JournalHooks, "onDisk" | "includeOtherThreads">;
-  /** By handler or action: whether it reads the id. Its first message waits in any case. */
-  readonly #readers = new WeakMap<object, boolean>();
+  readonly #byCode = new WeakMap<object, Reader>();
+  /** The closures of one piece of code share what is known, because `ctx.become` may get a new one in each turn. */
+  readonly #byText = new Map<string, Reader>();
   /** The messages below this rank are on disk, with all that led to them. */
   #safeRank = 0;
 
@@ -30,15 +41,15 @@ export class OriginWaits {
   }
 
   noteRead(code: object): void {
-    this.#readers.set(code, true);
+    this.#readerOf(code).readsId = true;
   }
 
-  /** Whether an agent has sent the message in `slot` durably, and the disk may lack that. */
+  /** Whether an agent has sent the message in `slot` as a durable or a marked one, and the disk may lack that. */
   isUnsafe(slot: number): boolean {
     const { custody, topology } = this.#thread.view;
     const at = slot + SLOT_FRAME;
     return (
-      Frame.has(custody.words, at, FrameFlag.DURABLE) &&
+      (Frame.has(custody.words, at, FrameFlag.DURABLE) || isMarkedTell(custody.typeOf(slot))) &&
       custody.rankOf(slot) >= this.#safeRank &&
       !isOutside(topology, Frame.source(custody.words, at))
     );
@@ -46,7 +57,7 @@ export class OriginWaits {
 
   /** Whether `code`, a function or an object of functions, has to {@link wait} for an unsafe message. */
   mayRead(code: object): boolean {
-    return this.#readers.get(code) !== false;
+    return this.#readerOf(code).readsId !== false;
   }
 
   /** Calls `then` when all messages so far are safe. `code` is about to get its first one, or reads the id. */
@@ -59,15 +70,25 @@ export class OriginWaits {
     const rank = view.custody.nextRank;
     this.#journal.onDisk(() => {
       this.#safeRank = Math.max(this.#safeRank, rank);
+      const reader = code === undefined ? undefined : this.#readerOf(code);
       // It may read the id only for some messages.
-      if (code !== undefined && !this.#readers.has(code))
-        this.#readers.set(code, [code, ...Object.values(code)].some(namesOriginId));
+      if (reader !== undefined) reader.readsId ??= reader.namesId;
       then();
     });
     this.#thread.nudge();
   }
-}
 
-function namesOriginId(code: unknown): boolean {
-  return typeof code === "function" && String(code).includes("originId");
+  #readerOf(code: object): Reader {
+    const known = this.#byCode.get(code);
+    if (known !== undefined) return known;
+    const functions = [code, ...Object.values(code)].filter((each) => typeof each === "function");
+    const text = functions.join();
+    const reader = this.#byText.get(text) ?? {
+      namesId: text.includes("originId"),
+      readsId: undefined,
+    };
+    if (this.#byText.size < MAX_TEXTS) this.#byText.set(text, reader);
+    this.#byCode.set(code, reader);
+    return reader;
+  }
 }

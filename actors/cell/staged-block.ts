@@ -1,6 +1,14 @@
 /** The offset of a block's first record. 0 stands for none. */
 const START = 1;
 
+/** An item of a turn's list that is no plain tell: a tell with options, or an ask or a task that follows a tell. */
+export interface StagedSend {
+  /** The agent that a message is for. */
+  readonly target: number | undefined;
+  /** Called once, when the turn's tells leave or are dropped. */
+  release(areDropped: boolean): void;
+}
+
 /** Memory for the lists of `staged-effects.ts`. It is reused from its start whenever no list is left in it. */
 export class StagedBlock {
   readonly words: Int32Array;

@@ -1,10 +1,10 @@
-/** What an open turn has sent durably, or has deferred. */
+/** What an open turn has sent durably. */
 export interface TurnSends {
   readonly agent: number;
   readonly sequence: number;
   readonly createdMs: number;
   /** The turn's key in the journal: origin and sequence; undefined if a crash does not repeat the turn. */
-  readonly key: readonly [number, number] | undefined;
+  key: readonly [number, number] | undefined;
   /** Sends of an earlier try of the turn that this try has not repeated yet: counts by digest. */
   readonly left: Map<number, number>;
   /** Sent since the last commit. */

@@ -110,9 +110,13 @@ export class ActorHost implements CellHost {
     return this.#send(cell, target, index, message, options);
   }
 
-  /** Whether a snapshot is about to record what code outside a turn sends: that of a `later`, a suspended turn or `stopped`. */
+  /**
+   * Whether the journal is about to record what code outside a turn sends: with the snapshot of a `later`, a suspended turn or
+   * `stopped`, or with the end of a `later`'s message.
+   */
   #marksOutsideTurn({ behavior, extras, isLoading }: AgentCell): boolean {
-    if (behavior.snapshot === undefined || extras === undefined || isLoading) return false;
+    if (extras === undefined || isLoading) return false;
+    if (behavior.snapshot === undefined) return (extras.laters?.unfinished ?? 0) > 0;
     return extras.laters !== undefined || extras.isBesideTurn || extras.isInStoppedHook;
   }
 
@@ -133,8 +137,8 @@ export class ActorHost implements CellHost {
     }
   }
 
-  sendDeferredTo(cell: AgentCell, target: number | string): void {
-    this.#outbox.unsent.sendDeferredTo(cell, resolve(this.thread, this.#targetOf(cell, target)));
+  sendStagedTo(cell: AgentCell, target: number | string): void {
+    this.#outbox.unsent.sendStagedTo(cell, resolve(this.thread, this.#targetOf(cell, target)));
   }
 
   #send(
@@ -230,7 +234,7 @@ export class ActorHost implements CellHost {
     const parts = {
       thread,
       asks: replyRouter.asks,
-      posts: outbox.posts,
+      outbox,
       roleFinder: lifecycle.roleFinder,
     };
     return delegateFor(parts, cell, task, options);

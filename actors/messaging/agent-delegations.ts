@@ -7,7 +7,7 @@ import type { Answer, Ready } from "../../api/actor/result.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { RoleFinder } from "../cell/role-finder.ts";
-import type { Posts } from "../sending/posts.ts";
+import type { Outbox } from "../sending/outbox.ts";
 import { checkSendOptions } from "../sending/send-options.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { PendingAsks } from "./pending-asks.ts";
@@ -28,13 +28,13 @@ export type DelegationReply =
 export interface DelegatingParts {
   readonly thread: ThreadContext;
   readonly asks: PendingAsks;
-  readonly posts: Posts;
+  readonly outbox: Pick<Outbox, "posts" | "unsent">;
   readonly roleFinder: RoleFinder;
 }
 
 /** `ctx.delegate`: an ask to main, which always answers, because it keeps the task's timeout. */
 export async function delegateFor(
-  { thread, asks, posts, roleFinder }: DelegatingParts,
+  { thread, asks, outbox: { posts, unsent }, roleFinder }: DelegatingParts,
   cell: AgentCell,
   task: unknown,
   given: AgentDelegateOptions = {},
@@ -44,23 +44,31 @@ export async function delegateFor(
   signal?.throwIfAborted();
   const to = typeof given.to === "object" ? roleFinder.nameOf(given.to, "to") : given.to;
   const options = defined({ to, priority, ttlMs, timeoutMs, requiresCapabilities, idempotent });
+  const request: DelegationRequest = { task, options };
+  const followsTells = cell.slot !== 0 && cell.hasStagedTells;
+  const sent = followsTells ? cell.host.copyOf(request) : request;
   const answer = await new Promise<Answer>((resolve, reject) => {
     thread.readClock();
     const id = asks.open(cell.self, -1, thread.nowMs, 0, resolve, reject);
-    try {
-      if (!posts.delegation(cell.self, id, { task, options } satisfies DelegationRequest))
-        throw new MeshError(
-          "MESH_TASKS_FULL",
-          "too many tasks of this worker wait for the main thread",
-        );
-      if (signal !== undefined)
-        asks.abortWith(id, signal, () => {
-          posts.abortDelegation(cell.self, id);
-          thread.nudge();
-        });
-    } catch (error) {
-      asks.reject(id, error);
-    }
+    const post = (): void => {
+      try {
+        signal?.throwIfAborted();
+        if (!posts.delegation(cell.self, id, sent))
+          throw new MeshError(
+            "MESH_TASKS_FULL",
+            "too many tasks of this worker wait for the main thread",
+          );
+        if (signal !== undefined)
+          asks.abortWith(id, signal, () => {
+            posts.abortDelegation(cell.self, id);
+            thread.nudge();
+          });
+      } catch (error) {
+        asks.reject(id, error);
+      }
+    };
+    if (followsTells) unsent.stageSend(cell, { target: undefined, release: post });
+    else post();
     thread.nudge();
   });
   return resultOf((answer as Ready<DelegationReply>).value);

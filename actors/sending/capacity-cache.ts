@@ -1,6 +1,6 @@
 import type { Registry } from "../../coordination/registry/registry.ts";
 import { boundsAcrossNodes, hasRoom, type MailboxBounds } from "../../mailbox/overflow.ts";
-import type { DeferredLoad } from "./deferred-sends.ts";
+import type { StagedLoad } from "./staged-loads.ts";
 
 /** One reading of a mailbox is reused for at most this many messages, and this share of its free capacity. */
 const TRUSTED_MESSAGES = 32;
@@ -67,7 +67,7 @@ export class CapacityCache {
   }
 
   /** Like {@link has}, without the cache, and counting `ahead` as already queued. */
-  hasBehind(target: number, bytes: number, ahead: Readonly<DeferredLoad>): boolean {
+  hasBehind(target: number, bytes: number, ahead: Readonly<StagedLoad>): boolean {
     const depth = this.#depth[target] + ahead.messages;
     return hasRoom(this.#boundsOf(target), depth, this.#heldBytes[target] + ahead.bytes, bytes);
   }

@@ -7,12 +7,12 @@ import type { AgentCell } from "../cell/cell.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { mailboxRowOf, NO_NAME, queueRowOf } from "./call-targets.ts";
 import type { CapacityCache } from "./capacity-cache.ts";
-import type { DeferredLoad } from "./deferred-sends.ts";
 import { type DeliveryMode, isDurable } from "./delivery-mode.ts";
 import type { FrameRouter } from "./frame-router.ts";
 import type { OutgoingQueues } from "./outgoing-queues.ts";
 import type { PacedReceipts } from "./paced-receipts.ts";
 import type { SendBacklog, WaitingSend } from "./send-backlog.ts";
+import type { StagedLoad } from "./staged-loads.ts";
 
 /** The outcome of one attempt to send. */
 type Sent = "sent" | "full" | "no-room" | "dropped" | "rejected";
@@ -125,7 +125,7 @@ export class PreparedMessage {
   }
 
   /** Applies the overflow policy if the prepared message's mailbox is full; undefined if it may be sent. */
-  applyPolicy(length: number, ahead?: Readonly<DeferredLoad>): Sent | undefined {
+  applyPolicy(length: number, ahead?: Readonly<StagedLoad>): Sent | undefined {
     const { kind, priority, source, target } = this.header;
     if (kind === FrameKind.SIGNAL || priority >= 3) return undefined;
     const { plan, nowMs } = this.#thread;

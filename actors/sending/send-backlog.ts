@@ -37,7 +37,7 @@ export interface WaitingSend {
   digest?: number;
   /** The dead-letter code, if it will not be sent; a durable one then waits only for space in the journal. */
   barred?: number;
-  /** For a deferred message: its mailbox had capacity at the send, so the overflow policy is not applied again. */
+  /** For a staged message: its mailbox had capacity at the send, so the overflow policy is not applied again. */
   isAdmitted?: boolean;
   /** For a durable message from outside: see `write-ahead.ts`. */
   ahead?: WriteAheadState | undefined;

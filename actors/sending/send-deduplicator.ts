@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { toUserRef } from "../../coordination/topology/tree-refs.ts";
 import { keepResource, resourceIn, type SentResource } from "../../mailbox/actor-resource.ts";
-import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../mailbox/frame.ts";
+import { FrameFlag, FrameKind, frameFlags, frameKind, isMarkedTell } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import type { Header } from "../../mailbox/header.ts";
 import { turnKeyOf } from "../../mailbox/journal-entry.ts";
@@ -17,6 +17,9 @@ import type { ThreadContext } from "../thread/context.ts";
 
 /** Bytes of the digest that are kept, so that it fits in a double. */
 const DIGEST_BYTES = 6;
+
+/** In place of a digest: the turn has committed with effects, although its message is unfinished. */
+const HAD_EFFECTS = 0;
 
 /** A record in custody of a send by a predecessor's turn. */
 interface Left {
@@ -109,6 +112,39 @@ export class SendDeduplicator {
     turn.fresh.push(digest);
     this.#fresh.add(turn);
     this.#hooks.journal?.expectSent();
+  }
+
+  /** Records that the agent's open turn, whose tell is journaled and outlasts it, must not be repeated. */
+  noteEffects(cell: AgentCell): void {
+    const turn = this.of(cell) as TurnSends;
+    const { doubles } = this.#thread.view.custody;
+    // A marked tell has no origin before that.
+    this.#hooks.journal?.flush?.addSlot(cell.slot);
+    turn.key ??= [Frame.operation(doubles, cell.slot + SLOT_FRAME), turn.sequence];
+    this.note(turn, HAD_EFFECTS);
+  }
+
+  /** Whether an earlier turn for the message in this slot has called {@link noteEffects}. */
+  hasHadEffects(agent: number, slot: number): boolean {
+    return (
+      broughtSendsAt(this.#thread.view.custody, slot + SLOT_FRAME).includes(HAD_EFFECTS) ||
+      this.#notesOf(agent, slot).some(({ note }) => note.digest === HAD_EFFECTS)
+    );
+  }
+
+  /** Keeps the records of the agent's open turn until the returned function is called, after its message has ended. */
+  outlastTurn(cell: AgentCell): (isHandled: boolean) => void {
+    const turn = cell.extras?.sends;
+    if (turn === undefined) return () => {};
+    this.#write(turn);
+    const slots = turn.slots.splice(0);
+    const isMarked = isMarkedTell(this.#thread.view.custody.typeOf(cell.slot));
+    return (isHandled) => {
+      for (const slot of slots) this.#thread.giveBack(slot);
+      // The writer leaves out a marked tell together with its end, and would then keep these records.
+      if (isMarked && isHandled && turn.key !== undefined)
+        this.#hooks.journal?.end({ origin: turn.key[0], sequence: turn.key[1] });
+    };
   }
 
   /** Whether the agent's open turn has no records, neither its own nor those of an earlier try. */

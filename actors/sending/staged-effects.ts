@@ -2,7 +2,7 @@ import { TurnLimitError } from "../../api/actor/errors.ts";
 import { type Receipt, WaitingReceipt } from "../../api/actor/receipt.ts";
 import { copyWords } from "../../mailbox/copy.ts";
 import type { AgentCell } from "../cell/cell.ts";
-import { StagedBlock } from "../cell/staged-block.ts";
+import { StagedBlock, type StagedSend } from "../cell/staged-block.ts";
 import type { ThreadContext } from "../thread/context.ts";
 
 /** The size of the block that all turns share, words: 4 MiB. */
@@ -28,9 +28,12 @@ const LENGTH = 2;
 const EMBARGO = 3;
 const PAYLOAD = 4;
 
-/** The `target` of an event, and of a tell that has been sent or dropped. */
+/** The `target` of an event, of a tell that has been sent, and of a record that stands for the turn's next {@link StagedSend}. */
 const EVENT = -1;
 const GONE = -2;
+const SEND = -3;
+
+const NO_SENDS: readonly StagedSend[] = [];
 
 /** Sends what was staged. Its `length` encoded bytes are at word `at` of `from`. */
 export interface StagedEffectsPorts {
@@ -46,8 +49,9 @@ export interface StagedEffectsPorts {
 }
 
 /**
- * The events of open turns, and the plain tells of those that defer them. Each is encoded at the call, and is in this heap
- * alone until it leaves, so a rollback or a worker's death takes it back. An open turn has one list, in one block.
+ * The events of open turns, and the tells of those that defer them, with the asks and tasks that must not overtake those. Each is
+ * encoded at the call, and is in this heap alone until it leaves, so a rollback or a worker's death takes it back. An open turn
+ * has one list, in the order of its calls.
  */
 export class StagedEffects {
   /** The encoded bytes of all staged events. */
@@ -72,6 +76,7 @@ export class StagedEffects {
    */
   addTell(cell: AgentCell, target: number, length: number, embargo: number): number {
     this.#append(cell, target, length, embargo);
+    cell.hasStagedTells = true;
     if (cell.stagedWords <= SHORT_LIST_WORDS) return 0;
     if (cell.stagedWords > LONG_LIST_WORDS) return Number.POSITIVE_INFINITY;
     const load = this.#loads.get(target) ?? { tells: 0 };
@@ -83,6 +88,14 @@ export class StagedEffects {
   addEvent(cell: AgentCell, length: number, embargo: number): void {
     this.#append(cell, EVENT, length, embargo);
     this.eventBytes += length;
+  }
+
+  /** Like {@link addTell}, for anything else that leaves with the tells. */
+  addSend(cell: AgentCell, send: StagedSend): void {
+    this.#append(cell, SEND, 0, 0);
+    cell.hasStagedTells = true;
+    cell.more.stagedSends ??= [];
+    cell.more.stagedSends.push(send);
   }
 
   /** A receipt that waits until the turn's tells have left, or were dropped. */
@@ -120,27 +133,37 @@ export class StagedEffects {
     return block;
   }
 
-  /** Whether the turn has a staged tell for `target`, which no other message may overtake. */
-  hasTellFor({ stagedIn, firstStaged }: AgentCell, target: number): boolean {
+  /** Whether the turn has staged a message for `target`. */
+  hasTellFor({ stagedIn, firstStaged, extras }: AgentCell, target: number): boolean {
     if (stagedIn === undefined) return false;
     const { words } = stagedIn;
     for (let at = firstStaged; at !== 0; at = words[at + NEXT])
       if (words[at + TARGET] === target) return true;
-    return false;
+    return extras?.stagedSends?.some((send) => send.target === target) === true;
   }
 
   /** Sends a turn's tells, in order. Its events stay. */
   sendTells(cell: AgentCell): void {
-    const block = cell.stagedIn;
-    if (block === undefined) return;
+    if (!cell.hasStagedTells) return;
+    const block = cell.stagedIn as StagedBlock;
     const { words } = block;
+    const sends = takeSends(cell);
     let hasEvents = false;
-    for (let at = cell.firstStaged; at !== 0; at = words[at + NEXT]) {
+    for (let at = cell.firstStaged, next = 0; at !== 0; at = words[at + NEXT]) {
       const target = words[at + TARGET];
       hasEvents ||= target === EVENT;
-      if (target < 0) continue;
+      if (target === EVENT || target === GONE) continue;
       words[at + TARGET] = GONE;
-      this.#ports.tell(cell, target, block, at + PAYLOAD, words[at + LENGTH], words[at + EMBARGO]);
+      if (target === SEND) sends[next++].release(false);
+      else
+        this.#ports.tell(
+          cell,
+          target,
+          block,
+          at + PAYLOAD,
+          words[at + LENGTH],
+          words[at + EMBARGO],
+        );
     }
     this.#endTells(cell, "accepted");
     if (!hasEvents) unlink(cell);
@@ -167,6 +190,7 @@ export class StagedEffects {
 
   /** Forgets the events of a turn that does not commit, and unless they have been sent also its tells. */
   drop(cell: AgentCell): void {
+    for (const send of takeSends(cell)) send.release(true);
     this.#endTells(cell, "dropped");
     this.#takeEvents(cell, false);
   }
@@ -183,6 +207,15 @@ export class StagedEffects {
     }
     unlink(cell);
   }
+}
+
+/** Call when the turn's tells are about to leave, or be dropped. */
+function takeSends(cell: AgentCell): readonly StagedSend[] {
+  const { extras } = cell;
+  const sends = extras?.stagedSends ?? NO_SENDS;
+  if (extras !== undefined) extras.stagedSends = undefined;
+  cell.hasStagedTells = false;
+  return sends;
 }
 
 /** Adds a record of `size` words to the end of the cell's list, which is in `block` or empty. Returns its offset. */

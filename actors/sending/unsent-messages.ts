@@ -11,6 +11,7 @@ import { markTell } from "../../mailbox/header.ts";
 import { CONTROL_RESUMED } from "../../mailbox/layout.ts";
 import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
 import type { AgentCell } from "../cell/cell.ts";
+import type { StagedSend } from "../cell/staged-block.ts";
 import type { TurnSends } from "../cell/turn-sends.ts";
 import type { Hooks } from "../hooks.ts";
 import { addressIn } from "../thread/addresses.ts";
@@ -18,7 +19,6 @@ import type { ThreadContext } from "../thread/context.ts";
 import type { TimerId, TimerTarget } from "../thread/timer-wheel.ts";
 import { NO_NAME } from "./call-targets.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";
-import { DeferredSends } from "./deferred-sends.ts";
 import { type DeliveryMode, isDurable } from "./delivery-mode.ts";
 import type { FastSender } from "./fast-sender.ts";
 import type { LoadShedder } from "./load-shedder.ts";
@@ -30,13 +30,14 @@ import type { RetryOutcome, SendBacklog, WaitingSend } from "./send-backlog.ts";
 import { MAX_WAITING } from "./send-backlog.ts";
 import { traceSend } from "./send-trace.ts";
 import type { StagedEffects } from "./staged-effects.ts";
+import { StagedLoads } from "./staged-loads.ts";
 import type { WriteAhead } from "./write-ahead.ts";
 
 /** A backlog of up to this many queues is retried in every cycle. */
 const RETRY_EACH_CYCLE = 64;
 
-/** With more deferred sends than this, their receipts wait, so that a producer lets them leave. */
-const MANY_DEFERRED = 4096;
+/** With more messages staged on the general path than this, their receipts wait, so that a producer lets them leave. */
+const MANY_STAGED = 4096;
 
 type WaitingHooks = Pick<Hooks, "asks" | "cycle" | "deadLetters" | "journal" | "turns">;
 
@@ -71,7 +72,7 @@ export class UnsentMessages implements TimerTarget {
   readonly #posts: Posts;
   readonly #fast: FastSender;
   readonly #shedder: LoadShedder;
-  readonly #deferred = new DeferredSends();
+  readonly #loads = new StagedLoads();
   readonly #staged: StagedEffects;
   /** Suspended turns with staged effects, since the last flush. */
   readonly #suspended: AgentCell[] = [];
@@ -107,39 +108,23 @@ export class UnsentMessages implements TimerTarget {
   /** Sends that wait for capacity, or for the outcome of their turn. */
   get waiting(): number {
     const { deadLetters } = this.#hooks;
-    const messages = this.#backlog.length + this.#deferred.length + this.#outgoing.length;
+    const messages = this.#backlog.length + this.#loads.length + this.#outgoing.length;
     return messages + this.#suspended.length + this.#posts.waiting + deadLetters.waiting;
   }
 
-  /** Whether the prepared message has to wait for the outcome of its turn: see {@link DeferredSends}. */
-  defers(cell: AgentCell): boolean {
-    const { kind, target } = this.#prepared.header;
-    if (kind === FrameKind.TELL && cell.defersTells) return true;
-    const turn = cell.extras?.sends;
-    const isBehindDeferred = turn !== undefined && this.#deferred.holdsBack(turn, target);
-    return isBehindDeferred || this.#staged.hasTellFor(cell, target);
-  }
-
-  /** Whether `turn` has deferred a send to `target` that is not staged. Staged tells leave first. */
-  holdsBackFor(turn: TurnSends, target: number): boolean {
-    return this.#deferred.holdsBack(turn, target);
-  }
-
   /**
-   * Keeps the prepared message with its turn. Whether it is rejected or dropped is decided now, because the handler may
-   * look at the receipt. A dead letter is deferred too: it could be replayed.
+   * Stages the prepared message with its turn. Whether it is rejected or dropped is decided now, because the handler may
+   * look at the receipt. A dead letter is staged too: it could be replayed.
    */
-  defer(length: number, cell: AgentCell, turn: TurnSends, bar: number): Receipt {
+  stage(length: number, cell: AgentCell, turn: TurnSends, bar: number): Receipt {
     const header = this.#prepared.header;
     if (bar < 0) traceSend(this.#thread, header.source, header.target, cell.slot);
     const waits = this.holdsBack;
-    const ahead =
-      this.#prepared.nameHash === NO_NAME ? this.#deferred.loadOf(header.target) : undefined;
+    const ahead = this.#prepared.nameHash === NO_NAME ? this.#loads.of(header.target) : undefined;
     const overflow =
       bar >= 0 ? "dropped" : waits ? "full" : this.#prepared.applyPolicy(length, ahead);
     const isFull =
-      this.#deferred.isFull(length) ||
-      (waits && this.#backlog.isFull(this.#prepared.queue, length));
+      this.#loads.isFull(length) || (waits && this.#backlog.isFull(this.#prepared.queue, length));
     if (overflow === "rejected") return REJECTED;
     // The rest of the turn must not commit without this message.
     if (isFull)
@@ -151,18 +136,30 @@ export class UnsentMessages implements TimerTarget {
       overflow === undefined &&
       !isDurable(header) &&
       !this.#prepared.isTargetFull &&
-      this.#deferred.length < MANY_DEFERRED;
+      this.#loads.length < MANY_STAGED;
     const receipt = overflow === "dropped" || isSure ? undefined : new WaitingReceipt();
     const entry = this.#entryOf(length, this.#prepared.queue, receipt, cell);
     entry.isAdmitted = overflow === undefined;
     this.#deliveryMode.waits(entry);
     if (header.kind === FrameKind.TELL) entry.turn = turn;
     if (overflow === "dropped") entry.barred = code;
+    const isForMailbox = overflow !== "dropped";
+    this.stageSend(cell, {
+      target: header.target,
+      release: (areDropped) => {
+        this.#loads.count(entry, isForMailbox, -1);
+        this.#sendStaged(entry, cell, areDropped);
+      },
+    });
+    this.#loads.count(entry, isForMailbox, 1);
     if (header.kind === FrameKind.ASK) this.#waitingAsks.set(header.sequence, entry);
-    this.#deferred.add(turn, entry);
-    this.#fast.isOpen = false;
-    this.#scheduleFlush();
-    return overflow === "dropped" ? DROPPED : this.#prepared.paced(receipt ?? ACCEPTED, cell);
+    return isForMailbox ? this.#prepared.paced(receipt ?? ACCEPTED, cell) : DROPPED;
+  }
+
+  /** Adds an item to the list of the cell's open turn. Throws TurnLimitError. */
+  stageSend(cell: AgentCell, send: StagedSend): void {
+    this.#staged.addSend(cell, send);
+    if (cell.busy) this.sendWhenWaiting(cell);
   }
 
   /** Has the staged tells of a suspended turn leave once it really waits. */
@@ -172,11 +169,9 @@ export class UnsentMessages implements TimerTarget {
     this.#scheduleFlush();
   }
 
-  /** Sends all that a suspended turn has deferred, if some of it is for `target`. */
-  sendDeferredTo(cell: AgentCell, target: number): void {
-    const turn = cell.extras?.sends;
-    const isAhead = turn !== undefined && this.#deferred.holdsBack(turn, target);
-    if (isAhead || this.#staged.hasTellFor(cell, target)) this.#sendBeforeWait(cell);
+  /** Sends the tells that a suspended turn has staged, if one of them is for `target`. */
+  sendStagedTo(cell: AgentCell, target: number): void {
+    if (this.#staged.hasTellFor(cell, target)) this.#sendBeforeWait(cell);
   }
 
   /**
@@ -190,7 +185,7 @@ export class UnsentMessages implements TimerTarget {
     this.#isFlushScheduled = true;
     afterMicrotasks(() => {
       this.#isFlushScheduled = false;
-      if (this.#deferred.length + this.#suspended.length === 0) return;
+      if (this.#suspended.length === 0) return;
       this.#flushSuspended();
       this.#thread.nudge();
     });
@@ -199,7 +194,6 @@ export class UnsentMessages implements TimerTarget {
   #flushSuspended(): void {
     for (const cell of this.#suspended.splice(0))
       if (cell.stagedIn !== undefined && !isSettled(cell)) this.#sendBeforeWait(cell);
-    for (const cell of this.#deferred.senders) if (!isSettled(cell)) this.#sendBeforeWait(cell);
   }
 
   /** The turn may yet change the state, which would then record these tells as sent. */
@@ -207,22 +201,16 @@ export class UnsentMessages implements TimerTarget {
     const isStored = cell.behavior.snapshot !== undefined && cell.parent < 0;
     cell.isMarked ||= isStored && this.#hooks.journal !== undefined;
     this.#staged.sendBeforeWait(cell);
-    this.sendDeferred(cell);
   }
 
-  /** Sends the tells and asks that a turn has deferred. Messages that do not fit wait like any other send. */
-  sendDeferred(cell: AgentCell): void {
-    this.#staged.sendTells(cell);
-    const turn = cell.extras?.sends;
-    if (turn === undefined || this.#deferred.length === 0) return;
-    for (const entry of this.#deferred.take(turn)) {
-      if (cell.isMarked) markTell(entry.header);
-      this.#send(entry);
+  /** An ask is never taken back. A message that does not fit waits like any other send. */
+  #sendStaged(entry: WaitingSend, cell: AgentCell, areTellsDropped: boolean): void {
+    if (areTellsDropped && entry.header.kind === FrameKind.TELL) {
+      entry.receipt?.settle("dropped");
+      return;
     }
-  }
-
-  #send(entry: WaitingSend): void {
-    if (entry.sender !== undefined) entry.sender.sendsWaiting++;
+    if (cell.marksTells(this.#hooks.journal?.flush)) markTell(entry.header);
+    cell.sendsWaiting++;
     if (!this.#held && !this.#backlog.holdsBack(entry.queue) && this.#retryOne(entry) === "done") {
       this.#release(entry);
       this.#thread.touch();
@@ -233,20 +221,14 @@ export class UnsentMessages implements TimerTarget {
     this.retrySoon();
   }
 
-  /** Drops the events of the agent's open turn, and its tells that have not left: the turn is rolled back. */
-  dropEffects(cell: AgentCell): void {
-    this.#staged.drop(cell);
-    const turn = cell.extras?.sends;
-    if (turn === undefined) return;
-    const isDropped = (entry: WaitingSend): boolean => entry.turn === turn;
-    for (const entry of cell.sendsWaiting > 0 ? this.#backlog.entries.filter(isDropped) : []) {
+  /** Takes back the tells of the agent's open turn that wait in the backlog. */
+  withdrawTells({ extras, sendsWaiting }: AgentCell): void {
+    const turn = extras?.sends;
+    if (turn === undefined || sendsWaiting === 0) return;
+    for (const entry of this.#backlog.entries.filter((each) => each.turn === turn)) {
       this.#backlog.remove(entry);
       this.#release(entry);
       entry.receipt?.settle("dropped");
-    }
-    for (const entry of this.#deferred.take(turn)) {
-      if (isDropped(entry)) entry.receipt?.settle("dropped");
-      else this.#send(entry);
     }
   }
 
@@ -391,7 +373,7 @@ export class UnsentMessages implements TimerTarget {
 
   /** Call whenever a message may have begun to wait.  */
   #reviewFastPath(): void {
-    const waiting = this.#backlog.length + this.#deferred.length + this.#outgoing.length;
+    const waiting = this.#backlog.length + this.#outgoing.length;
     const { fill } = this.#thread.view.gauge;
     this.#fast.isOpen = !this.#held && waiting === 0 && fill < 1;
     this.#fast.takesCalls = fill === 0;

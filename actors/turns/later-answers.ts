@@ -36,7 +36,7 @@ interface Recipient {
 
 /**
  * Follows the promises that turns have returned with `later`: saves their changes, and answers their asks. Such a turn has
- * committed and its message is finished, so the duty to answer is only in this heap, and dies with the worker.
+ * committed, so the duty to answer is only in this heap, and dies with the worker.
  */
 export class LaterAnswers {
   readonly #parts: LaterAnswersParts;
@@ -62,7 +62,7 @@ export class LaterAnswers {
   }
 
   /** Takes over the message of the cell's open turn. With `isDurable`, an answer waits until its changes are on disk. */
-  follow(cell: AgentCell, { promise }: Later, isDurable: boolean): void {
+  follow(cell: AgentCell, { promise }: Later, isDurable: boolean): OpenLater {
     const { thread, hooks } = this.#parts;
     const { wheel, view } = thread;
     const isAsk = view.custody.kindOf(cell.slot) === FrameKind.ASK;
@@ -80,23 +80,23 @@ export class LaterAnswers {
     };
     const { deadlineMs } = later;
     const timer = Number.isFinite(deadlineMs) ? wheel.schedule(deadlineMs, { onTimer }, 0) : 0;
-    const close = (): void => {
+    const close = (isSaved: boolean): void => {
       if (timer !== 0) wheel.cancel(timer);
-      closeLater(later);
+      closeLater(later, isSaved);
     };
     // No closure of this method may refer to `promise`, or it would never be collected.
     later.onCollected = (): void =>
       hooks.freezeGate.whenRunning(() => {
         if (!cell.alive) return;
         recipient.expire();
-        close();
+        close(false);
       });
     const settle = (deliver: () => void): void => {
       saveChanges(this.#parts, later, isDurable, (error) => {
         if (error !== undefined) recipient.fail(error);
         else if (isDurable || recipient.needsDisk()) this.#whenOnDisk(deliver);
         else deliver();
-        close();
+        close(error === undefined);
       });
     };
     const onSettled = (deliver: () => void): void => {
@@ -107,6 +107,7 @@ export class LaterAnswers {
       (outcome) => onSettled(recipient.prepare(outcome)),
       (error) => onSettled(() => recipient.fail(error ?? new Error("rejected without a reason"))),
     );
+    return later;
   }
 
   #whenOnDisk(deliver: () => void): void {

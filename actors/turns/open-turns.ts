@@ -8,7 +8,7 @@ import type { Hooks } from "../hooks.ts";
 import type { UnsentMessages } from "../sending/unsent-messages.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { AwaitingTurns } from "./awaiting-turns.ts";
-import type { TurnOutcomes } from "./turn-outcomes.ts";
+import { type Outcome, type TurnOutcomes, WAITS } from "./turn-outcomes.ts";
 import type { TurnTimes } from "./turn-times.ts";
 
 type OpenTurnsHooks = Pick<Hooks, "cycle" | "freezeGate" | "journal" | "timings" | "turns">;
@@ -64,23 +64,27 @@ export class OpenTurns {
       this.suspend(cell, result);
       return;
     }
-    let snapshot = 0;
+    let outcome: Outcome;
     try {
-      snapshot = this.#outcomes.prepare(cell, result);
+      outcome = this.#outcomes.commit(cell, result);
     } catch (error) {
       this.#measure(cell);
       this.#outcomes.fail(cell, error);
       return;
     }
     this.#thread.ports.failpoint?.("staged-tells-sent");
-    if (cell.sendsWaiting > 0) {
-      this.#outcomes.keepOpen(cell, result, snapshot);
-      this.hold(cell);
-      this.#whenSent(cell, result);
-    } else {
-      this.#measure(cell);
-      this.#outcomes.complete(cell, result, snapshot);
+    if (outcome === WAITS) {
+      this.waitToCommit(cell, result);
+      return;
     }
+    this.#measure(cell);
+    this.#outcomes.complete(cell, result, outcome);
+  }
+
+  /** Holds a turn whose handler has returned `result`, until its waiting sends have gone out. */
+  waitToCommit(cell: AgentCell, result: unknown): void {
+    this.hold(cell);
+    this.#whenSent(cell, result);
   }
 
   #measure(cell: AgentCell): void {
@@ -157,26 +161,28 @@ export class OpenTurns {
     this.#thread.stalls?.busy(nowMs);
     view.control[CONTROL_CYCLES]++;
     // Also before its tells leave, which nothing would keep a repeat of the turn from sending again.
-    if (this.#waitsForRoom(cell, value, error, 0)) return;
-    let snapshot = 0;
+    if (this.#outcomes.lacksRoom(cell, value)) {
+      this.#whenRoom(cell, value, error);
+      return;
+    }
+    let outcome: Outcome | undefined;
     try {
-      if (error === undefined) snapshot = this.#prepareResumed(cell, value);
+      if (error === undefined) outcome = this.#commitResumed(cell, value);
     } catch (thrown) {
       this.#resume(cell, slot, undefined, thrown ?? new Error("threw without a reason"));
       return;
     }
-    if (error === undefined && cell.sendsWaiting > 0) {
-      this.#outcomes.keepOpen(cell, value, snapshot);
-      this.#whenSent(cell, value);
+    if (outcome === WAITS) {
+      if (cell.sendsWaiting > 0) this.#whenSent(cell, value);
+      else this.#whenRoom(cell, value, undefined);
       return;
     }
-    if (this.#waitsForRoom(cell, value, error, snapshot)) return;
     if (isAtOnce) this.#times.settled(cell.self, cell.extras?.measured === undefined);
     else this.#measureResumed(cell, error !== undefined, lastMs, nowMs);
     view.registry.currentSinceMs[cell.self] = 0;
     cell.busy = false;
-    if (error === undefined) this.#outcomes.complete(cell, value, snapshot);
-    else this.#outcomes.fail(cell, error);
+    if (outcome === undefined) this.#outcomes.fail(cell, error);
+    else this.#outcomes.complete(cell, value, outcome);
     const laters = cell.extras?.laters;
     if (laters !== undefined) {
       laters.hasChangedSinceSuspension = undefined;
@@ -184,17 +190,6 @@ export class OpenTurns {
     }
     this.#hooks.turns.wake(cell.self);
     this.#thread.nudge();
-  }
-
-  /** True if the turn's end does not fit into the journal's ring, and resumes when it does. */
-  #waitsForRoom(cell: AgentCell, value: unknown, error: unknown, snapshot: number): boolean {
-    const { journal } = this.#hooks;
-    if (journal === undefined || !this.#isJournaled(cell, value) || journal.hasRoom) return false;
-    const { slot, more } = cell;
-    more.isSettled = true;
-    this.#outcomes.keepOpen(cell, value, snapshot);
-    journal.whenRoom(() => this.#resume(cell, slot, value, error));
-    return true;
   }
 
   /** `lastMs` is the reading of the clock before the continuations that have just run. */
@@ -211,17 +206,18 @@ export class OpenTurns {
   }
 
   /** Between cycles a long run of sends commits on its way, which must not part those of a turn from its snapshot. */
-  #prepareResumed(cell: AgentCell, value: unknown): number {
-    const hasSends =
-      value instanceof Commit ? value.sends !== undefined : cell.stagedIn !== undefined;
+  #commitResumed(cell: AgentCell, value: unknown): Outcome {
+    const hasSends = value instanceof Commit ? value.sends !== undefined : cell.hasStagedTells;
     return hasSends
-      ? this.#hooks.cycle.withoutCommit(() => this.#outcomes.prepare(cell, value))
-      : this.#outcomes.prepare(cell, value);
+      ? this.#hooks.cycle.withoutCommit(() => this.#outcomes.commit(cell, value))
+      : this.#outcomes.commit(cell, value);
   }
 
-  #isJournaled(cell: AgentCell, value: unknown): boolean {
-    const saves = value instanceof Commit && value.snapshot !== undefined;
-    return saves || this.#outcomes.needsJournal(cell, cell.slot);
+  /** Resumes the turn once its end fits into the journal's ring. */
+  #whenRoom(cell: AgentCell, value: unknown, error: unknown): void {
+    const { slot, more } = cell;
+    more.isSettled = true;
+    this.#hooks.journal?.whenRoom(() => this.#resume(cell, slot, value, error));
   }
 
   /** Completes the turn once its waiting sends have gone out. */

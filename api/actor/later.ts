@@ -26,7 +26,7 @@ export interface Later {
  *
  * - A rejection is the asker's error, and restarts nothing. After a `tell` it is logged.
  * - The asks that the promise awaits do not block the agent, so they close no cycle.
- * - The promise is lost if the agent restarts or stops, and its message is not redelivered.
+ * - The promise is lost if the agent restarts or stops. A durable message is then redelivered, or becomes a dead letter.
  *
  * docs/later.md has its deadlines and limits, and says when its changes to the state are saved.
  *

@@ -18,7 +18,10 @@ export type DeadLetterReason =
   | "revoked"
   /** The receiving agent called `refuse`, and no caller was waiting for an answer. */
   | "refused"
-  /** A one-way call was sent to a service, and its answer was lost. It may have run, so a replay may run it twice. */
+  /**
+   * A one-way call was sent to a service, and its answer was lost. Or a crash cut off the `later` of a turn that had changed or
+   * sent something. A replay may repeat that.
+   */
   | "uncertain"
   /** Its turn threw or was cut short by a restart, a stop or a `kill`. A stored state has none of its changes. */
   | "failed";

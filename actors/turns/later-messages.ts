@@ -1,0 +1,95 @@
+/**
+ * A durable or marked tell whose turn returns `later` stays in custody and in the journal until its promise has settled, so
+ * a crash redelivers it. If the turn itself has changed the state or sent something, a repeat would do that twice. The
+ * message then carries a record of that, and becomes a dead letter instead.
+ */
+import { FrameFlag, frameFlags, isJournaledTell } from "../../mailbox/frame.ts";
+import { Count } from "../../mailbox/layout.ts";
+import type { AgentCell } from "../cell/cell.ts";
+import type { Checkpoints } from "../cell/checkpoints.ts";
+import { watchState } from "../cell/lost-changes.ts";
+import type { Hooks } from "../hooks.ts";
+import type { ActorLifecycle } from "../lifecycle/actor-lifecycle.ts";
+import type { DeadLetterRouter } from "../messaging/dead-letter-router.ts";
+import { DeadLetterCode } from "../sending/dead-letter-code.ts";
+import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
+import type { ThreadContext } from "../thread/context.ts";
+
+/** The collaborators of {@link LaterMessages}. */
+export interface LaterMessagesParts {
+  readonly thread: ThreadContext;
+  readonly hooks: Pick<Hooks, "cycle" | "journal">;
+  readonly checkpoints: Checkpoints;
+  readonly lifecycle: ActorLifecycle;
+  readonly deduplicator: SendDeduplicator;
+  readonly deadLetterRouter: DeadLetterRouter;
+}
+
+/** Finishes the messages of turns that return `later`. */
+export class LaterMessages {
+  readonly #parts: LaterMessagesParts;
+
+  constructor(parts: LaterMessagesParts) {
+    this.#parts = parts;
+  }
+
+  /** Call before the turn of a journaled tell. False if the message has become a dead letter instead. */
+  admits(cell: AgentCell, slot: number): boolean {
+    const { thread, checkpoints, deduplicator, deadLetterRouter } = this.#parts;
+    const type = thread.view.custody.typeOf(slot);
+    if (deduplicator.mayBeOpen(type) && deduplicator.hasHadEffects(cell.self, slot)) {
+      deadLetterRouter.deadLetter(slot, DeadLetterCode.UNCERTAIN);
+      return false;
+    }
+    // Not for a marked tell, because a first cascade sends those to thousands of such agents.
+    const isDurable = (frameFlags(type) & FrameFlag.DURABLE) !== 0;
+    if (isDurable && cell.behavior.snapshot !== undefined && !checkpoints.has(cell.self))
+      cell.more.hasChangedFirstState = watchState(thread.codec, cell);
+    return true;
+  }
+
+  /** Call before a turn that has returned `later` commits. */
+  beforeCommit(cell: AgentCell): void {
+    if (this.#isKept(cell) && (cell.stagedIn !== undefined || this.#hasChangedState(cell)))
+      this.#parts.deduplicator.noteEffects(cell);
+  }
+
+  /**
+   * Call after that commit. Finishes the turn's message, or returns the function that does. That takes whether the promise
+   * has settled and its changes are saved.
+   */
+  keep(cell: AgentCell): ((isSaved: boolean) => void) | undefined {
+    const { thread, hooks, lifecycle, deduplicator, deadLetterRouter } = this.#parts;
+    const { slot, self } = cell;
+    if (!this.#isKept(cell)) {
+      this.#finish(slot, true);
+      return undefined;
+    }
+    const dropRecords = deduplicator.outlastTurn(cell);
+    return (isSaved) => {
+      // The next start has the message and its records.
+      if (!isSaved && lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING) return;
+      hooks.journal?.flush?.mark(self);
+      // Thousands of promises may settle at once, and only the end of an unhandled message can wait for space.
+      if (isSaved) this.#finish(slot, hooks.journal?.hasRoom === true);
+      else deadLetterRouter.deadLetter(slot, DeadLetterCode.FAILED);
+      dropRecords(isSaved);
+      thread.nudge();
+    };
+  }
+
+  #finish(slot: number, isHandled: boolean): void {
+    this.#parts.thread.counters.counts[Count.HANDLED]++;
+    this.#parts.hooks.cycle.finish(slot, isHandled);
+  }
+
+  #isKept({ slot }: AgentCell): boolean {
+    const { thread, hooks } = this.#parts;
+    return hooks.journal !== undefined && isJournaledTell(thread.view.custody.typeOf(slot));
+  }
+
+  #hasChangedState(cell: AgentCell): boolean {
+    if (cell.behavior.snapshot === undefined) return false;
+    return cell.extras?.hasChangedFirstState?.() ?? !this.#parts.checkpoints.isCurrent(cell);
+  }
+}
