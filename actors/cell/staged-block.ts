@@ -3,7 +3,7 @@ const START = 1;
 
 /** An item of a turn's list that is no plain tell: a tell with options, or an ask or a task that follows a tell. */
 export interface StagedSend {
-  /** The agent that a message is for. */
+  /** The agent whose mailbox it will enter, if any. */
   readonly target: number | undefined;
   /** Called once, when the turn's tells leave or are dropped. */
   release(areDropped: boolean): void;

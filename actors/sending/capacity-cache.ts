@@ -1,6 +1,6 @@
 import type { Registry } from "../../coordination/registry/registry.ts";
 import { boundsAcrossNodes, hasRoom, type MailboxBounds } from "../../mailbox/overflow.ts";
-import type { StagedLoad } from "./staged-loads.ts";
+import type { StagedLoad } from "./staged-effects.ts";
 
 /** One reading of a mailbox is reused for at most this many messages, and this share of its free capacity. */
 const TRUSTED_MESSAGES = 32;
@@ -66,8 +66,9 @@ export class CapacityCache {
     return isCovered || this.#refresh(target, bytes, period);
   }
 
-  /** Like {@link has}, without the cache, and counting `ahead` as already queued. */
-  hasBehind(target: number, bytes: number, ahead: Readonly<StagedLoad>): boolean {
+  /** Like {@link has}, counting `ahead` as already queued. */
+  hasBehind(target: number, bytes: number, period: number, ahead?: Readonly<StagedLoad>): boolean {
+    if (ahead === undefined) return this.has(target, bytes, period);
     const depth = this.#depth[target] + ahead.messages;
     return hasRoom(this.#boundsOf(target), depth, this.#heldBytes[target] + ahead.bytes, bytes);
   }

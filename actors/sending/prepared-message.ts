@@ -12,7 +12,7 @@ import type { FrameRouter } from "./frame-router.ts";
 import type { OutgoingQueues } from "./outgoing-queues.ts";
 import type { PacedReceipts } from "./paced-receipts.ts";
 import type { SendBacklog, WaitingSend } from "./send-backlog.ts";
-import type { StagedLoad } from "./staged-loads.ts";
+import type { StagedLoad } from "./staged-effects.ts";
 
 /** The outcome of one attempt to send. */
 type Sent = "sent" | "full" | "no-room" | "dropped" | "rejected";
@@ -131,12 +131,7 @@ export class PreparedMessage {
     const { plan, nowMs } = this.#thread;
     const row = mailboxRowOf(this.#thread, target, this.nameHash);
     const bytes = FRAME_BYTES + length;
-    if (
-      ahead === undefined
-        ? this.#capacityCache.has(row, bytes, nowMs | 0)
-        : this.#capacityCache.hasBehind(row, bytes, ahead)
-    )
-      return undefined;
+    if (this.#capacityCache.hasBehind(row, bytes, nowMs | 0, ahead)) return undefined;
     // The calls that wait for a row in a sector are in no agent's mailbox, so no policy drops them.
     const policy =
       this.nameHash !== NO_NAME && row === target ? "block" : plan.bounds.overflow[priority];

@@ -1,6 +1,7 @@
 import { TurnLimitError } from "../../api/actor/errors.ts";
 import { type Receipt, WaitingReceipt } from "../../api/actor/receipt.ts";
 import { copyWords } from "../../mailbox/copy.ts";
+import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import { StagedBlock, type StagedSend } from "../cell/staged-block.ts";
 import type { ThreadContext } from "../thread/context.ts";
@@ -14,7 +15,10 @@ export const MAX_STAGED_BYTES: number = 128 * 1024 * 1024;
 /** From this size of its list on, a turn's receipts wait for its tells to leave, words. */
 const LONG_LIST_WORDS = 2 ** 21;
 
-/** The tells in a list up to this size do not count against their mailboxes, words. */
+/** About what a {@link StagedSend} takes in the heap besides its payload, bytes. Its list counts that too. */
+const SEND_BYTES = 512;
+
+/** The plain tells in a list up to this size do not count against their mailboxes, words. */
 const SHORT_LIST_WORDS = 512;
 
 /*
@@ -34,6 +38,12 @@ const GONE = -2;
 const SEND = -3;
 
 const NO_SENDS: readonly StagedSend[] = [];
+
+/** What is staged for one mailbox: messages, and the bytes of their frames. */
+export interface StagedLoad {
+  messages: number;
+  bytes: number;
+}
 
 /** Sends what was staged. Its `length` encoded bytes are at word `at` of `from`. */
 export interface StagedEffectsPorts {
@@ -60,8 +70,8 @@ export class StagedEffects {
   readonly #ports: StagedEffectsPorts;
   /** Replaced when it is full, so that no turn that waits keeps it from being reused. */
   #shared = new StagedBlock(0);
-  /** By target: its tells in long lists. */
-  readonly #loads = new Map<number, { tells: number }>();
+  /** By target. Lists are short-lived, so the end of one clears them all. */
+  readonly #loads = new Map<number, StagedLoad>();
   /** The receipts that settle when a turn's tells leave. */
   readonly #receipts = new Map<AgentCell, WaitingReceipt>();
 
@@ -70,32 +80,37 @@ export class StagedEffects {
     this.#ports = ports;
   }
 
-  /**
-   * Stages a tell whose `length` bytes the codec has just encoded. Returns about how many tells are now staged for its target;
-   * Infinity if the turn should let its tells leave in any case. Throws TurnLimitError.
-   */
-  addTell(cell: AgentCell, target: number, length: number, embargo: number): number {
+  /** Stages a tell whose `length` bytes the codec has just encoded. Throws TurnLimitError. */
+  addTell(cell: AgentCell, target: number, length: number, embargo: number): void {
     this.#append(cell, target, length, embargo);
     cell.hasStagedTells = true;
-    if (cell.stagedWords <= SHORT_LIST_WORDS) return 0;
-    if (cell.stagedWords > LONG_LIST_WORDS) return Number.POSITIVE_INFINITY;
-    const load = this.#loads.get(target) ?? { tells: 0 };
-    if (load.tells === 0) this.#loads.set(target, load);
-    return ++load.tells;
+    if (cell.stagedWords > SHORT_LIST_WORDS) this.#addLoad(target, length);
+  }
+
+  /** Like {@link addTell}, for anything else that leaves with the tells. */
+  addSend(cell: AgentCell, send: StagedSend, length: number): void {
+    this.#append(cell, SEND, SEND_BYTES + length, 0);
+    cell.hasStagedTells = true;
+    cell.more.stagedSends ??= [];
+    cell.more.stagedSends.push(send);
+    if (send.target !== undefined) this.#addLoad(send.target, length);
+  }
+
+  #addLoad(target: number, length: number): void {
+    const load = this.#loads.get(target) ?? { messages: 0, bytes: 0 };
+    if (load.messages++ === 0) this.#loads.set(target, load);
+    load.bytes += FRAME_BYTES + length;
+  }
+
+  /** What counts against a mailbox besides its messages; undefined if nothing does. */
+  loadOf(target: number): Readonly<StagedLoad> | undefined {
+    return this.#loads.size === 0 ? undefined : this.#loads.get(target);
   }
 
   /** Like {@link addTell}, for an event. */
   addEvent(cell: AgentCell, length: number, embargo: number): void {
     this.#append(cell, EVENT, length, embargo);
     this.eventBytes += length;
-  }
-
-  /** Like {@link addTell}, for anything else that leaves with the tells. */
-  addSend(cell: AgentCell, send: StagedSend): void {
-    this.#append(cell, SEND, 0, 0);
-    cell.hasStagedTells = true;
-    cell.more.stagedSends ??= [];
-    cell.more.stagedSends.push(send);
   }
 
   /** A receipt that waits until the turn's tells have left, or were dropped. */
@@ -114,7 +129,7 @@ export class StagedEffects {
     words[at + TARGET] = target;
     words[at + LENGTH] = length;
     words[at + EMBARGO] = embargo;
-    copyWords(this.#thread.codec.words, 0, words, at + PAYLOAD, payloadWords);
+    if (target !== SEND) copyWords(this.#thread.codec.words, 0, words, at + PAYLOAD, payloadWords);
   }
 
   /** Moves the turn's list to a block that has `more` words left after it. */
@@ -170,7 +185,7 @@ export class StagedEffects {
   }
 
   #endTells(cell: AgentCell, status: "accepted" | "dropped"): void {
-    if (cell.stagedWords > SHORT_LIST_WORDS) this.#loads.clear();
+    if (this.#loads.size > 0) this.#loads.clear();
     if (this.#receipts.size === 0) return;
     this.#receipts.get(cell)?.settle(status);
     this.#receipts.delete(cell);
@@ -207,6 +222,11 @@ export class StagedEffects {
     }
     unlink(cell);
   }
+}
+
+/** Whether a turn has staged so much that its receipts wait, so that a producer lets its tells leave. */
+export function hasLongList({ stagedWords }: AgentCell): boolean {
+  return stagedWords > LONG_LIST_WORDS;
 }
 
 /** Call when the turn's tells are about to leave, or be dropped. */

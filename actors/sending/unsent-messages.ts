@@ -29,15 +29,11 @@ import type { PreparedMessage } from "./prepared-message.ts";
 import type { RetryOutcome, SendBacklog, WaitingSend } from "./send-backlog.ts";
 import { MAX_WAITING } from "./send-backlog.ts";
 import { traceSend } from "./send-trace.ts";
-import type { StagedEffects } from "./staged-effects.ts";
-import { StagedLoads } from "./staged-loads.ts";
+import { hasLongList, type StagedEffects } from "./staged-effects.ts";
 import type { WriteAhead } from "./write-ahead.ts";
 
 /** A backlog of up to this many queues is retried in every cycle. */
 const RETRY_EACH_CYCLE = 64;
-
-/** With more messages staged on the general path than this, their receipts wait, so that a producer lets them leave. */
-const MANY_STAGED = 4096;
 
 type WaitingHooks = Pick<Hooks, "asks" | "cycle" | "deadLetters" | "journal" | "turns">;
 
@@ -72,7 +68,6 @@ export class UnsentMessages implements TimerTarget {
   readonly #posts: Posts;
   readonly #fast: FastSender;
   readonly #shedder: LoadShedder;
-  readonly #loads = new StagedLoads();
   readonly #staged: StagedEffects;
   /** Suspended turns with staged effects, since the last flush. */
   readonly #suspended: AgentCell[] = [];
@@ -108,7 +103,7 @@ export class UnsentMessages implements TimerTarget {
   /** Sends that wait for capacity, or for the outcome of their turn. */
   get waiting(): number {
     const { deadLetters } = this.#hooks;
-    const messages = this.#backlog.length + this.#loads.length + this.#outgoing.length;
+    const messages = this.#backlog.length + this.#outgoing.length;
     return messages + this.#suspended.length + this.#posts.waiting + deadLetters.waiting;
   }
 
@@ -120,45 +115,38 @@ export class UnsentMessages implements TimerTarget {
     const header = this.#prepared.header;
     if (bar < 0) traceSend(this.#thread, header.source, header.target, cell.slot);
     const waits = this.holdsBack;
-    const ahead = this.#prepared.nameHash === NO_NAME ? this.#loads.of(header.target) : undefined;
+    const ahead =
+      this.#prepared.nameHash === NO_NAME ? this.#staged.loadOf(header.target) : undefined;
     const overflow =
       bar >= 0 ? "dropped" : waits ? "full" : this.#prepared.applyPolicy(length, ahead);
-    const isFull =
-      this.#loads.isFull(length) || (waits && this.#backlog.isFull(this.#prepared.queue, length));
     if (overflow === "rejected") return REJECTED;
     // The rest of the turn must not commit without this message.
-    if (isFull)
+    if (waits && this.#backlog.isFull(this.#prepared.queue, length))
       throw new TurnLimitError(
-        `${cell.label} cannot send more, because ${MAX_WAITING} messages or 64 MiB wait for their turns on its worker; await each receipt whose status is "waiting"`,
+        `${cell.label} cannot send more, because ${MAX_WAITING} messages or 64 MiB wait on its worker; await each receipt whose status is "waiting"`,
       );
     const code = bar >= 0 ? bar : DeadLetterCode.MAILBOX_FULL;
     const isSure =
       overflow === undefined &&
       !isDurable(header) &&
       !this.#prepared.isTargetFull &&
-      this.#loads.length < MANY_STAGED;
+      !hasLongList(cell);
     const receipt = overflow === "dropped" || isSure ? undefined : new WaitingReceipt();
     const entry = this.#entryOf(length, this.#prepared.queue, receipt, cell);
     entry.isAdmitted = overflow === undefined;
     this.#deliveryMode.waits(entry);
     if (header.kind === FrameKind.TELL) entry.turn = turn;
     if (overflow === "dropped") entry.barred = code;
-    const isForMailbox = overflow !== "dropped";
-    this.stageSend(cell, {
-      target: header.target,
-      release: (areDropped) => {
-        this.#loads.count(entry, isForMailbox, -1);
-        this.#sendStaged(entry, cell, areDropped);
-      },
-    });
-    this.#loads.count(entry, isForMailbox, 1);
+    const target = overflow === "dropped" ? undefined : header.target;
+    const release = (areDropped: boolean): void => this.#sendStaged(entry, cell, areDropped);
+    this.stageSend(cell, { target, release }, length);
     if (header.kind === FrameKind.ASK) this.#waitingAsks.set(header.sequence, entry);
-    return isForMailbox ? this.#prepared.paced(receipt ?? ACCEPTED, cell) : DROPPED;
+    return overflow === "dropped" ? DROPPED : this.#prepared.paced(receipt ?? ACCEPTED, cell);
   }
 
-  /** Adds an item to the list of the cell's open turn. Throws TurnLimitError. */
-  stageSend(cell: AgentCell, send: StagedSend): void {
-    this.#staged.addSend(cell, send);
+  /** Adds an item to the list of the cell's open turn, with a payload of `length` bytes. Throws TurnLimitError. */
+  stageSend(cell: AgentCell, send: StagedSend, length = 0): void {
+    this.#staged.addSend(cell, send, length);
     if (cell.busy) this.sendWhenWaiting(cell);
   }
 
