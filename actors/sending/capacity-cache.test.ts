@@ -92,7 +92,7 @@ test("while the whole backlog is large, only an idle agent has capacity, though 
   gauge.fill = 0.25;
   expect(untilFull(registry, room, 1, 1)).toBeLessThanOrEqual(10);
   expect(capacities()).toEqual([false, false, true]);
-  expect(room.hasBehind(1, BYTES, { messages: 1, bytes: BYTES })).toBe(false);
+  expect(room.hasBehind(1, BYTES, 1, { messages: 1, bytes: BYTES })).toBe(false);
   expect(room.isFull(1, BYTES)).toBe(false);
   gauge.crowdedOut = () => 1;
   expect(capacities()).toEqual([false, false, false]);

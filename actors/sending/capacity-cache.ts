@@ -1,7 +1,7 @@
 import type { Registry } from "../../coordination/registry/registry.ts";
 import { boundsAcrossNodes, hasRoom, type MailboxBounds } from "../../mailbox/overflow.ts";
 import type { OverflowGauge } from "../../mailbox/overflow-memory.ts";
-import type { DeferredLoad } from "./deferred-sends.ts";
+import type { StagedLoad } from "./staged-effects.ts";
 
 /** One reading of a mailbox is reused for at most this many messages, and this share of its free capacity. */
 const TRUSTED_MESSAGES = 32;
@@ -96,15 +96,16 @@ export class CapacityCache {
     return isCovered || this.#refresh(target, bytes, period);
   }
 
-  /** Like {@link has}, without the cache, and counting `ahead` as already queued. */
-  hasBehind(target: number, bytes: number, ahead: Readonly<DeferredLoad>): boolean {
+  /** Like {@link has}, counting `ahead` as already queued. */
+  hasBehind(target: number, bytes: number, period: number, ahead?: Readonly<StagedLoad>): boolean {
+    if (ahead === undefined) return this.has(target, bytes, period);
     this.#unreadBytes -= bytes;
     if (this.#unreadBytes < 0 && this.#addsToLargeBacklog(target)) return false;
     return !this.isFull(target, bytes, ahead);
   }
 
   /** Whether a message of `bytes` would exceed the limits of the target's own mailbox, with `ahead` already queued. */
-  isFull(target: number, bytes: number, ahead?: Readonly<DeferredLoad>): boolean {
+  isFull(target: number, bytes: number, ahead?: Readonly<StagedLoad>): boolean {
     const depth = this.#depth[target] + (ahead?.messages ?? 0);
     const held = this.#heldBytes[target] + (ahead?.bytes ?? 0);
     return !hasRoom(this.#boundsOf(target), depth, held, bytes);

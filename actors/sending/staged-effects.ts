@@ -1,8 +1,9 @@
 import { TurnLimitError } from "../../api/actor/errors.ts";
 import { type Receipt, WaitingReceipt } from "../../api/actor/receipt.ts";
 import { copyWords } from "../../mailbox/copy.ts";
+import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import type { AgentCell } from "../cell/cell.ts";
-import { StagedBlock } from "../cell/staged-block.ts";
+import { StagedBlock, type StagedSend } from "../cell/staged-block.ts";
 import type { ThreadContext } from "../thread/context.ts";
 
 /** The size of the block that all turns share, words: 4 MiB. */
@@ -14,7 +15,10 @@ export const MAX_STAGED_BYTES: number = 128 * 1024 * 1024;
 /** From this size of its list on, a turn's receipts wait for its tells to leave, words. */
 const LONG_LIST_WORDS = 2 ** 21;
 
-/** The tells in a list up to this size do not count against their mailboxes, words. */
+/** About what a {@link StagedSend} takes in the heap besides its payload, bytes. Its list counts that too. */
+const SEND_BYTES = 512;
+
+/** The plain tells in a list up to this size do not count against their mailboxes, words. */
 const SHORT_LIST_WORDS = 512;
 
 /*
@@ -28,9 +32,18 @@ const LENGTH = 2;
 const EMBARGO = 3;
 const PAYLOAD = 4;
 
-/** The `target` of an event, and of a tell that has been sent or dropped. */
+/** The `target` of an event, of a tell that has been sent, and of a record that stands for the turn's next {@link StagedSend}. */
 const EVENT = -1;
 const GONE = -2;
+const SEND = -3;
+
+const NO_SENDS: readonly StagedSend[] = [];
+
+/** What is staged for one mailbox: messages, and the bytes of their frames. */
+export interface StagedLoad {
+  messages: number;
+  bytes: number;
+}
 
 /** Sends what was staged. Its `length` encoded bytes are at word `at` of `from`. */
 export interface StagedEffectsPorts {
@@ -46,8 +59,9 @@ export interface StagedEffectsPorts {
 }
 
 /**
- * The events of open turns, and the plain tells of those that defer them. Each is encoded at the call, and is in this heap
- * alone until it leaves, so a rollback or a worker's death takes it back. An open turn has one list, in one block.
+ * The events of open turns, and the tells of those that defer them, with the asks and tasks that must not overtake those. Each is
+ * encoded at the call, and is in this heap alone until it leaves, so a rollback or a worker's death takes it back. An open turn
+ * has one list, in the order of its calls.
  */
 export class StagedEffects {
   /** The encoded bytes of all staged events. */
@@ -56,8 +70,8 @@ export class StagedEffects {
   readonly #ports: StagedEffectsPorts;
   /** Replaced when it is full, so that no turn that waits keeps it from being reused. */
   #shared = new StagedBlock(0);
-  /** By target: its tells in long lists. */
-  readonly #loads = new Map<number, { tells: number }>();
+  /** By target. Lists are short-lived, so the end of one clears them all. */
+  readonly #loads = new Map<number, StagedLoad>();
   /** The receipts that settle when a turn's tells leave. */
   readonly #receipts = new Map<AgentCell, WaitingReceipt>();
 
@@ -66,17 +80,31 @@ export class StagedEffects {
     this.#ports = ports;
   }
 
-  /**
-   * Stages a tell whose `length` bytes the codec has just encoded. Returns about how many tells are now staged for its target;
-   * Infinity if the turn should let its tells leave in any case. Throws TurnLimitError.
-   */
-  addTell(cell: AgentCell, target: number, length: number, embargo: number): number {
+  /** Stages a tell whose `length` bytes the codec has just encoded. Throws TurnLimitError. */
+  addTell(cell: AgentCell, target: number, length: number, embargo: number): void {
     this.#append(cell, target, length, embargo);
-    if (cell.stagedWords <= SHORT_LIST_WORDS) return 0;
-    if (cell.stagedWords > LONG_LIST_WORDS) return Number.POSITIVE_INFINITY;
-    const load = this.#loads.get(target) ?? { tells: 0 };
-    if (load.tells === 0) this.#loads.set(target, load);
-    return ++load.tells;
+    cell.hasStagedTells = true;
+    if (cell.stagedWords > SHORT_LIST_WORDS) this.#addLoad(target, length);
+  }
+
+  /** Like {@link addTell}, for anything else that leaves with the tells. */
+  addSend(cell: AgentCell, send: StagedSend, length: number): void {
+    this.#append(cell, SEND, SEND_BYTES + length, 0);
+    cell.hasStagedTells = true;
+    cell.more.stagedSends ??= [];
+    cell.more.stagedSends.push(send);
+    if (send.target !== undefined) this.#addLoad(send.target, length);
+  }
+
+  #addLoad(target: number, length: number): void {
+    const load = this.#loads.get(target) ?? { messages: 0, bytes: 0 };
+    if (load.messages++ === 0) this.#loads.set(target, load);
+    load.bytes += FRAME_BYTES + length;
+  }
+
+  /** What counts against a mailbox besides its messages; undefined if nothing does. */
+  loadOf(target: number): Readonly<StagedLoad> | undefined {
+    return this.#loads.size === 0 ? undefined : this.#loads.get(target);
   }
 
   /** Like {@link addTell}, for an event. */
@@ -101,7 +129,7 @@ export class StagedEffects {
     words[at + TARGET] = target;
     words[at + LENGTH] = length;
     words[at + EMBARGO] = embargo;
-    copyWords(this.#thread.codec.words, 0, words, at + PAYLOAD, payloadWords);
+    if (target !== SEND) copyWords(this.#thread.codec.words, 0, words, at + PAYLOAD, payloadWords);
   }
 
   /** Moves the turn's list to a block that has `more` words left after it. */
@@ -120,34 +148,44 @@ export class StagedEffects {
     return block;
   }
 
-  /** Whether the turn has a staged tell for `target`, which no other message may overtake. */
-  hasTellFor({ stagedIn, firstStaged }: AgentCell, target: number): boolean {
+  /** Whether the turn has staged a message for `target`. */
+  hasTellFor({ stagedIn, firstStaged, extras }: AgentCell, target: number): boolean {
     if (stagedIn === undefined) return false;
     const { words } = stagedIn;
     for (let at = firstStaged; at !== 0; at = words[at + NEXT])
       if (words[at + TARGET] === target) return true;
-    return false;
+    return extras?.stagedSends?.some((send) => send.target === target) === true;
   }
 
   /** Sends a turn's tells, in order. Its events stay. */
   sendTells(cell: AgentCell): void {
-    const block = cell.stagedIn;
-    if (block === undefined) return;
+    if (!cell.hasStagedTells) return;
+    const block = cell.stagedIn as StagedBlock;
     const { words } = block;
+    const sends = takeSends(cell);
     let hasEvents = false;
-    for (let at = cell.firstStaged; at !== 0; at = words[at + NEXT]) {
+    for (let at = cell.firstStaged, next = 0; at !== 0; at = words[at + NEXT]) {
       const target = words[at + TARGET];
       hasEvents ||= target === EVENT;
-      if (target < 0) continue;
+      if (target === EVENT || target === GONE) continue;
       words[at + TARGET] = GONE;
-      this.#ports.tell(cell, target, block, at + PAYLOAD, words[at + LENGTH], words[at + EMBARGO]);
+      if (target === SEND) sends[next++].release(false);
+      else
+        this.#ports.tell(
+          cell,
+          target,
+          block,
+          at + PAYLOAD,
+          words[at + LENGTH],
+          words[at + EMBARGO],
+        );
     }
     this.#endTells(cell, "accepted");
     if (!hasEvents) unlink(cell);
   }
 
   #endTells(cell: AgentCell, status: "accepted" | "dropped"): void {
-    if (cell.stagedWords > SHORT_LIST_WORDS) this.#loads.clear();
+    if (this.#loads.size > 0) this.#loads.clear();
     if (this.#receipts.size === 0) return;
     this.#receipts.get(cell)?.settle(status);
     this.#receipts.delete(cell);
@@ -167,6 +205,7 @@ export class StagedEffects {
 
   /** Forgets the events of a turn that does not commit, and unless they have been sent also its tells. */
   drop(cell: AgentCell): void {
+    for (const send of takeSends(cell)) send.release(true);
     this.#endTells(cell, "dropped");
     this.#takeEvents(cell, false);
   }
@@ -183,6 +222,20 @@ export class StagedEffects {
     }
     unlink(cell);
   }
+}
+
+/** Whether a turn has staged so much that its receipts wait, so that a producer lets its tells leave. */
+export function hasLongList({ stagedWords }: AgentCell): boolean {
+  return stagedWords > LONG_LIST_WORDS;
+}
+
+/** Call when the turn's tells are about to leave, or be dropped. */
+function takeSends(cell: AgentCell): readonly StagedSend[] {
+  const { extras } = cell;
+  const sends = extras?.stagedSends ?? NO_SENDS;
+  if (extras !== undefined) extras.stagedSends = undefined;
+  cell.hasStagedTells = false;
+  return sends;
 }
 
 /** Adds a record of `size` words to the end of the cell's list, which is in `block` or empty. Returns its offset. */
