@@ -1,8 +1,9 @@
-import { confirmCycle, type Wait } from "../actors/messaging/ask-cycles.ts";
+import { confirmCycle } from "../actors/messaging/ask-cycles.ts";
 import { workClassOf } from "../actors/thread/work-class.ts";
 import { AskCycleError } from "../api/actor/errors.ts";
 import { ready } from "../api/actor/result.ts";
 import { agentOf, isCall } from "../api/named/call.ts";
+import type { Wait } from "../coordination/deadlocks/wait-edges.ts";
 import { addressOf } from "../coordination/topology/address.ts";
 import { coordinatorOf, isNamedRow, sectorOf } from "../coordination/topology/topology.ts";
 import { FrameKind } from "../mailbox/frame.ts";

@@ -116,7 +116,9 @@ test("a rollback replaces the children of the rejected version", async () => {
   const { mesh, reload, children } = await start();
   const restore = '(names, ctx) => (spawn(ctx, "extra"), begin(names, ctx))';
   const reloaded = reload(restore, 600_000).catch((error) => error);
-  await until("the switch", async () => (await call(mesh, `${SITE}/first`, {})) === 2);
+  const hasSwitched = async () =>
+    JSON.stringify((await mesh.inspect(SITE)).children).includes("/extra");
+  await until("the switch", hasSwitched);
   await until("the failure", () =>
     call(mesh, "depot/site-2", "fail").then(
       () => false,
