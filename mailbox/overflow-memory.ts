@@ -63,10 +63,14 @@ export interface OverflowMemory extends OverflowOptions {
   readonly bodies: readonly SharedArrayBuffer[];
 }
 
-/** The same overflow within the addresses of a 32-bit process. It still holds the messages that a start restores. */
+/**
+ * The same overflow within the addresses of a 32-bit process. It still holds the messages that a start restores: those of a
+ * mesh snapshot, whose payloads have these sizes, and `journaledMessages`, which go to the files.
+ */
 export function smallOverflow(
   { limitBytes, files }: OverflowOptions,
   restoredPayloadBytes: readonly number[],
+  journaledMessages = 0,
 ): OverflowOptions {
   const restoredBytes = restoredPayloadBytes.reduce((sum, bytes) => sum + FRAME_BYTES + bytes, 0);
   const memoryBytes = Math.min(
@@ -74,7 +78,7 @@ export function smallOverflow(
     Math.max(SMALL_OVERFLOW_BYTES, restoredBytes),
   );
   const messages = Math.max(
-    restoredPayloadBytes.length,
+    restoredPayloadBytes.length + journaledMessages,
     Math.ceil((limitBytes ?? 0) / FRAME_BYTES),
   );
   return {

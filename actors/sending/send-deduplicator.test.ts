@@ -10,11 +10,9 @@ import { seededRandom } from "../../platform/clock.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { bootWorker } from "../../runtime/workers/worker-boot.ts";
 import { restoreCut } from "../../storage/freeze/cut-restorer.ts";
-import {
-  cutOfJournal,
-  type RecoveredJournal,
-  recoverJournal,
-} from "../../storage/journal/journal-recovery.ts";
+import { cutOfJournal } from "../../storage/journal/journal-cut.ts";
+import { type RecoveredJournal, recoverJournal } from "../../storage/journal/journal-recovery.ts";
+import { continueJournal } from "../../storage/journal/journal-start.ts";
 import { JournalWriter } from "../../storage/journal/journal-writer.ts";
 import { MemoryJournal } from "../../test/support/memory-journal.ts";
 import { planThreads } from "../../test/support/two-threads.ts";
@@ -92,7 +90,6 @@ class Process {
     };
     const plan = planThreads(TOPOLOGY, 1, 16 * 1024 * 1024, { journal });
     if (cut !== undefined) restoreCut(plan, cut, this.#clockMs);
-    const { read, live } = recoverJournal(this.#files);
     this.#writer = new JournalWriter(
       {
         files: this.#files,
@@ -103,13 +100,7 @@ class Process {
         wake() {},
         segmentBytes: 1 << 20,
       },
-      {
-        run,
-        segments: read.segments.map(({ number, bytes }) => ({ number, bytes })),
-        sequence: read.sequence,
-        ordinal: read.ordinal,
-        live: live.map(({ ordinal }) => ordinal),
-      },
+      { run, ...continueJournal(this.#files, recoverJournal(this.#files)) },
     );
     this.main = this.#dispatcher(plan, 0);
     await this.#boot(plan);

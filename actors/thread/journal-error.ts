@@ -26,6 +26,16 @@ export function unsavedError(errno: number): MeshError {
   );
 }
 
+/** The error for a start that could not sync the journal; `cause` is the file system's error. */
+export function unsyncedError(cause: unknown): MeshError {
+  const reason = reasonOf(Math.abs((cause as NodeJS.ErrnoException).errno ?? 0));
+  return new MeshError(
+    "MESH_JOURNAL_DISK",
+    `journal: the mesh cannot start: ${reason}. Free or repair the disk, and start again`,
+    { cause },
+  );
+}
+
 function reasonOf(errno: number): string {
   const name = errno === 0 ? "EIO" : getSystemErrorName(-errno);
   return `${SENTENCES[name] ?? "the journal cannot be written"} (${name})`;

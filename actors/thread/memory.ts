@@ -78,6 +78,8 @@ export interface JournalPlan {
   readonly ringBytes: number;
   /** True if the mesh's initial state is already in the journal. */
   readonly restored: boolean;
+  /** The number of messages that the start reads from the journal; 0 if absent. */
+  readonly restoredMessages?: number;
   /** Interval at which changed states that nothing waits for are passed to the writer, ms. */
   readonly checkpointMs: number;
   /** The descriptor of `attempt-file.ts`; only after a crash. */

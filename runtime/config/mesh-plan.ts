@@ -41,7 +41,9 @@ export function planMesh(
   const { topology, predictor } = settings;
   const { spawnCapacity, classOf } = topology;
   const asked = { limitBytes: settings.overflowBytes, files: journal?.overflowFiles };
-  const overflow = is32Bit() ? smallOverflow(asked, payloadSizesOf(options.from)) : asked;
+  const overflow = is32Bit()
+    ? smallOverflow(asked, payloadSizesOf(options.from), journal?.restoredMessages)
+    : asked;
   const custodyBytes = custodyBytesFor(
     settings,
     options.custodyBytes !== undefined,

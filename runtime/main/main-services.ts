@@ -129,7 +129,7 @@ export class MainServices {
     this.#from = from;
     const isShared = outside.openEndpoint !== undefined && journal?.cut === undefined;
     if (isShared) this.sharedCut = from;
-    if (from !== undefined) restoreCut(plan, from, clock.nowMs(), isShared);
+    if (from !== undefined) restoreCut(plan, from, clock.nowMs(), isShared, journal?.backlog);
     // Main has a single incarnation. Ids start with the epoch, and 0 is not a valid id.
     const epoch = ++controlOf(plan.memory.control, 0)[CONTROL_EPOCH];
     const view = viewMemory(plan, 0, epoch);

@@ -7,7 +7,8 @@ import { readHead } from "../../named/state/record.ts";
 import { StateCodec } from "../../named/state/state-codec.ts";
 import { type AgendaItem, encodeItem } from "../../operations/agenda/agenda-record.ts";
 import { hasLapsed, storedRecordIn } from "../../operations/orchestrator/operation-record.ts";
-import { cutOfJournal, type RecoveredJournal } from "../../storage/journal/journal-recovery.ts";
+import { cutOfJournal } from "../../storage/journal/journal-cut.ts";
+import type { RecoveredJournal } from "../../storage/journal/journal-recovery.ts";
 import {
   type MovedCut,
   moveCut,

@@ -46,6 +46,7 @@ import {
   SlotState,
 } from "../../mailbox/layout.ts";
 import { bytesOfFirstName, FIRST_NAME_BYTES } from "../../mailbox/origin-id.ts";
+import { hasRoom } from "../../mailbox/overflow.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import { ShapeTable } from "../../mailbox/values/shapes.ts";
 import { openPredictor } from "../../operations/sector/lead-times.ts";
@@ -94,11 +95,18 @@ function isOfMessages(
  *
  * States come back through `restore`, messages are delivered in order with the time that they had left, and agents get
  * their timers and children. The orchestrator resumes operations (`carried-operations.ts`); parts that it no longer
- * knows count as dead letters. `isShared` means that other nodes start from the same cut.
+ * knows count as dead letters. `isShared` means that other nodes start from the same cut. `backlog` has further
+ * messages, which a journal reads one by one.
  *
  * Throws CutError when the cut is invalid, and InvalidOptionError when it does not fit this mesh.
  */
-export function restoreCut(plan: MeshPlan, whole: Cut, nowMs: number, isShared = false): void {
+export function restoreCut(
+  plan: MeshPlan,
+  whole: Cut,
+  nowMs: number,
+  isShared = false,
+  backlog: Iterable<CutMessage> = [],
+): void {
   const cut = isShared ? cutForNode(whole) : whole;
   checkCut(cut);
   checkTopology(plan, cut);
@@ -135,16 +143,28 @@ export function restoreCut(plan: MeshPlan, whole: Cut, nowMs: number, isShared =
   const open = new Set(
     cut.belongings.flatMap((one) => (one.kind === "sent" ? [one.sequence] : [])),
   );
-  for (const message of cut.messages) {
-    const thread = view.placement[message.target];
-    const { custody, overflow } = threads[thread];
-    const slot = restoreMessage(plan, custody, message, outside, nowMs, isShared);
-    const stays =
-      custody.hasShareLeft(RESTORED_SHARE, stateWords[thread]) && !custody.isInReserve(slot);
-    if (stays || open.has(message.sequence) || message.deaths > 0) continue;
-    if (overflow.put(slot) === slot) throw noOverflow(view.gauge.limitBytes, overflow.fault);
-  }
-  restoreCounts(plan, cut, carriedOperations(cut, view.topology).parts);
+  // Custody keeps the memory that it has once used, so it gets only what fits a mailbox, as it does while a mesh runs.
+  const depths = new Uint32Array(view.topology.rows);
+  const mailboxBytes = new Float64Array(view.topology.rows);
+  let messages = 0;
+  for (const list of [cut.messages, backlog])
+    for (const message of list) {
+      const { target } = message;
+      const thread = view.placement[target];
+      const { custody, overflow } = threads[thread];
+      const slot = restoreMessage(plan, custody, message, outside, nowMs, isShared);
+      messages++;
+      const bytes = Frame.length(custody.words, slot + SLOT_FRAME);
+      const isNext =
+        list !== backlog || hasRoom(plan.bounds, depths[target]++, mailboxBytes[target], bytes);
+      mailboxBytes[target] += bytes;
+      const fits =
+        custody.hasShareLeft(RESTORED_SHARE, stateWords[thread]) && !custody.isInReserve(slot);
+      if ((fits && isNext) || open.has(message.sequence) || message.deaths > 0) continue;
+      if (overflow.put(slot) === slot && !fits)
+        throw noOverflow(view.gauge.limitBytes, overflow.fault);
+    }
+  restoreCounts(plan, cut, messages, carriedOperations(cut, view.topology).parts);
 }
 
 function checkTopology(plan: MeshPlan, cut: Cut): void {
@@ -314,14 +334,15 @@ function restoreMessage(
  */
 function restoreCounts(
   plan: MeshPlan,
-  { counts, messages, operations }: Cut,
+  { counts, operations }: Cut,
+  messages: number,
   carried: number,
 ): void {
   const doubles = controlDoublesOf(plan.memory.control, 1);
   const deadLettered = counts.deadLettered + operations.length - carried;
   const accepted = counts.handled + counts.expired + deadLettered;
   // Not the cut's `sent`, which may count frames that no thread will accept. The mesh would then never look idle.
-  const sent = accepted + messages.length;
+  const sent = accepted + messages;
   const restored = { ...counts, accepted, deadLettered, sent, inFlight: 0 };
   for (const [name, counter] of Object.entries(COUNTERS))
     doubles[CONTROL_COUNTS_F64 + counter] = restored[name as keyof CutCounts];

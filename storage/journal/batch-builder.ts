@@ -113,7 +113,7 @@ export class BatchBuilder {
   }
 
   #grow(bytes: number): void {
-    const larger = entryMemory(new ArrayBuffer(1 << (32 - Math.clz32(bytes))));
+    const larger = entryMemory(new ArrayBuffer(2 ** (32 - Math.clz32(bytes))));
     larger.bytes.set(this.#memory.bytes);
     this.#memory = larger;
   }

@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
-import { replaceFile, syncDirectory } from "../../platform/files/atomic-write.ts";
+import { replaceFile, syncDirectory, syncFile } from "../../platform/files/atomic-write.ts";
 
 /** The journal's subdirectory in a data directory. */
 export const JOURNAL_DIRECTORY = "journal";
@@ -41,6 +41,8 @@ export interface JournalFiles extends JournalReader {
   /** Creates a file, which must not exist yet. */
   create(name: string): JournalFile;
   remove(name: string): void;
+  /** Returns when all bytes of a file that is not open are on disk. */
+  syncFile(name: string): void;
   /** Returns when the directory's entries are on disk. */
   syncDirectory(): void;
 }
@@ -83,6 +85,7 @@ export function openJournalFiles(directory: string): JournalFolder {
     read: (name) => readWhole(join(directory, name)),
     create: (name) => createFile(join(directory, name)),
     remove: (name) => rmSync(join(directory, name)),
+    syncFile: (name) => syncFile(join(directory, name)),
     syncDirectory: () => syncDirectory(directory),
     part: (name, offset, length) => readPart(join(directory, name), offset, length),
     replace: (name, bytes) => replaceFile(join(directory, name), bytes),

@@ -9,7 +9,7 @@ import {
   readDead,
   turnKeyOf,
 } from "../../mailbox/journal-entry.ts";
-import { SequenceMap } from "./sequence-map.ts";
+import { MappedSequences, SequenceMap } from "./sequence-map.ts";
 
 /** An unfinished operation and its progress. */
 export interface LiveOperation<Value> {
@@ -46,6 +46,14 @@ export class LiveEntries<Value> {
   readonly operations: Map<number, LiveOperation<Value>> = new Map();
   /** The sends of each open turn: by the turn's origin and sequence, then by the send's index in the turn. */
   readonly sends: Map<number, Map<number, Map<number, Value>>> = new Map();
+  /** Called with the value of each entry that {@link apply} ends or replaces. */
+  onEnded: ((value: Value) => void) | undefined;
+
+  /** The part that can be cloned to another thread. */
+  get parts(): LiveParts<Value> {
+    const { states, messages, events, letters, operations, sends } = this;
+    return { states, messages, events, letters, operations, sends };
+  }
 
   /** Rebuilds an instance from parts that were cloned between threads. */
   static of<Value>(parts: LiveParts<Value>): LiveEntries<Value> {
@@ -67,9 +75,11 @@ export class LiveEntries<Value> {
         this.#event(Frame.operation(doubles, word), Frame.sequence(doubles, word), keep());
         return;
       case EntryKind.STATE:
+        this.#end(this.states.get(subject));
         this.states.set(subject, keep());
         return;
       case EntryKind.ENDED:
+        this.#end(this.states.get(subject));
         this.states.delete(subject);
         return;
       case EntryKind.DONE:
@@ -90,6 +100,7 @@ export class LiveEntries<Value> {
         return;
       case EntryKind.OPENED: {
         const existing = this.operations.get(doubles[data]);
+        this.#end(existing?.opened);
         this.operations.set(doubles[data], {
           opened: keep(),
           outcomes: existing?.outcomes ?? new Map(),
@@ -97,8 +108,10 @@ export class LiveEntries<Value> {
         return;
       }
       case EntryKind.CLOSED:
+        this.#end(this.operations.get(doubles[data])?.opened);
         this.operations.delete(doubles[data]);
-        this.sends.delete(-doubles[data]);
+        for (const turn of this.sends.get(-doubles[data])?.keys() ?? [])
+          this.#dropSendRecords(-doubles[data], turn);
     }
   }
 
@@ -148,25 +161,15 @@ export class LiveEntries<Value> {
     return states.size + messages.size + events.size + letters.size + operations.size === 0;
   }
 
-  /** Whether `test` holds for the value of any entry. */
-  some(test: (value: Value) => boolean): boolean {
-    const maps = [this.states, ...this.messages.values(), ...this.events.values()];
-    for (const turns of this.sends.values()) for (const sent of turns.values()) maps.push(sent);
-    for (const map of maps) for (const value of map.values()) if (test(value)) return true;
-    for (const letters of this.letters.values())
-      for (const { message } of letters.values()) if (test(message)) return true;
-    return [...this.operations.values()].some(({ opened }) => test(opened));
-  }
-
-  /** A copy with each entry's value transformed. */
-  map<Other>(change: (value: Value) => Other): LiveEntries<Other> {
+  /** A copy with each entry's value transformed. A backlog may be long, so `changeMessage` is called at each access. */
+  map<Other>(
+    change: (value: Value) => Other,
+    changeMessage: (value: Value) => Other,
+  ): LiveEntries<Other> {
     const other = new LiveEntries<Other>();
     for (const [agent, value] of this.states) other.states.set(agent, change(value));
-    for (const [origin, messages] of this.messages) {
-      const changed = new SequenceMap<Other>();
-      for (const [sequence, value] of messages) changed.set(sequence, change(value));
-      other.messages.set(origin, changed);
-    }
+    for (const [origin, messages] of this.messages)
+      other.messages.set(origin, new MappedSequences(messages, changeMessage));
     for (const [origin, events] of this.events)
       for (const [sequence, value] of events) other.#event(origin, sequence, change(value));
     for (const letters of this.letters.values())
@@ -179,16 +182,21 @@ export class LiveEntries<Value> {
     return other;
   }
 
+  #end(value: Value | undefined): void {
+    if (value !== undefined) this.onEnded?.(value);
+  }
+
   #accept(origin: number, sequence: number, value: Value): void {
     this.#dropLetter(origin, sequence);
     const messages = this.messages.get(origin);
     if (messages === undefined)
       this.messages.set(origin, new SequenceMap<Value>().set(sequence, value));
-    else messages.set(sequence, value);
+    else this.#end(messages.swap(sequence, value));
   }
 
   #event(origin: number, sequence: number, value: Value): void {
     const events = this.events.get(origin) ?? new Map<number, Value>();
+    this.#end(events.get(sequence));
     this.events.set(origin, events.set(sequence, value));
   }
 
@@ -202,17 +210,20 @@ export class LiveEntries<Value> {
   #sent(origin: number, sequence: number, place: number, value: Value): void {
     const turns = this.sends.get(origin) ?? new Map<number, Map<number, Value>>();
     const sent = turns.get(sequence) ?? new Map<number, Value>();
+    this.#end(sent.get(place));
     this.sends.set(origin, turns.set(sequence, sent.set(place, value)));
   }
 
   /** Drops the send records of a turn that has ended. */
   #dropSendRecords(origin: number, sequence: number): void {
     const turns = this.sends.size === 0 ? undefined : this.sends.get(origin);
-    if (turns?.delete(sequence) === true && turns.size === 0) this.sends.delete(origin);
+    if (turns === undefined) return;
+    for (const value of turns.get(sequence)?.values() ?? []) this.#end(value);
+    if (turns.delete(sequence) && turns.size === 0) this.sends.delete(origin);
   }
 
   #dead(mark: DeadMark): void {
-    const message = this.messages.get(mark.origin)?.get(mark.sequence);
+    const message = this.#takeMessage(mark.origin, mark.sequence);
     // Replayed before this entry was written, or its segment is gone.
     if (message === undefined) return;
     this.#done(mark.origin, mark.sequence);
@@ -226,15 +237,23 @@ export class LiveEntries<Value> {
 
   #dropLetter(origin: number, sequence: number): void {
     const letters = this.letters.size === 0 ? undefined : this.letters.get(origin);
+    this.#end(letters?.get(sequence)?.message);
     if (letters?.delete(sequence) === true && letters.size === 0) this.letters.delete(origin);
+  }
+
+  #takeMessage(origin: number, sequence: number): Value | undefined {
+    const messages = this.messages.get(origin);
+    const message = messages?.take(sequence);
+    if (messages?.size === 0) this.messages.delete(origin);
+    return message;
   }
 
   #done(origin: number, sequence: number): void {
     this.#dropLetter(origin, sequence);
     this.#dropSendRecords(origin, sequence);
-    const messages = this.messages.get(origin);
-    if (messages?.take(sequence) !== undefined && messages.size === 0) this.messages.delete(origin);
+    this.#end(this.#takeMessage(origin, sequence));
     const events = this.events.get(origin);
+    this.#end(events?.get(sequence));
     if (events?.delete(sequence) === true && events.size === 0) this.events.delete(origin);
   }
 }

@@ -2,8 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { compareSequences, epochCovering, resumedEpoch } from "../../actors/thread/epoch-ids.ts";
 import { StoreProgress } from "../../actors/thread/store-progress.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import { CUT_VERSION, type Cut, type CutDeadLetter, type CutMessage } from "../../api/mesh/cut.ts";
-import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
+import type { Cut, CutMessage } from "../../api/mesh/cut.ts";
 import {
   createTopology,
   isNamedRow,
@@ -12,7 +11,6 @@ import {
 } from "../../coordination/topology/topology.ts";
 import { describeTreeChanges } from "../../coordination/topology/tree-changes.ts";
 import { canMove, hasSameRefs, needsMove } from "../../coordination/topology/tree-move.ts";
-import type { SentResource } from "../../mailbox/actor-resource.ts";
 import { endOfEmbargo, isEmbargoed, NO_EMBARGO } from "../../mailbox/embargo.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
@@ -24,18 +22,16 @@ import {
   EntryKind,
   type EntryMemory,
   OPENED_DATA,
-  operationTurnOf,
 } from "../../mailbox/journal-entry.ts";
 import { broughtNameAt } from "../../mailbox/origin-id.ts";
 import type { Shape } from "../../mailbox/values/shapes.ts";
-import { countsOfHeld } from "../freeze/cut-counts.ts";
-import { withChildRows } from "../freeze/cut-rows.ts";
+import { type EntryReader, readerInMemory, readerOnDisk } from "./entry-reader.ts";
 import { FinishedMessages } from "./finished-messages.ts";
-import type { JournalReader } from "./journal-files.ts";
+import type { JournalFolder, JournalReader } from "./journal-files.ts";
+import { type EntryPlace, emptySegment, JournalIndex } from "./journal-index.ts";
 import { LiveEntries } from "./journal-live.ts";
 import { type ReadJournal, readJournal } from "./journal-segments.ts";
 import { offsetOfOrigin, type RunClocks } from "./run-clocks.ts";
-import { segmentPayloads } from "./segment-payloads.ts";
 
 /** How several nodes change their tree. */
 export const BY_BACKUP: string =
@@ -63,16 +59,19 @@ export interface StoredEvent extends MessageName {
   readonly heldMs: number;
 }
 
-/** One live entry. */
-interface Kept {
-  readonly ordinal: number;
+/** The contents of a live entry: a message, an event, the bytes of a state or plan, or the digest of a send. */
+export interface Kept {
   readonly value: CutMessage | StoredEvent | Uint8Array | number;
 }
 
 /** The result of reading a journal from disk. */
 export interface RecoveredJournal {
   readonly read: ReadJournal;
+  readonly index: JournalIndex;
+  /** Its messages are decoded at each access, and only until a writer has taken over the `index`. */
   readonly live: LiveEntries<Kept>;
+  /** No message in the journal is addressed to a higher row. */
+  readonly highestTarget: number;
   /** Undefined when nothing was ever written. */
   readonly mesh: JournalMesh | undefined;
   readonly shapes: readonly Shape[];
@@ -85,19 +84,35 @@ export interface RecoveredJournal {
   readonly progress: StoreProgress;
 }
 
+/** Reads a journal into memory. Throws JournalCorruptError when it is damaged. */
+export function recoverJournal(files: JournalReader): RecoveredJournal {
+  const reader = readerInMemory(files);
+  return recover(reader.files, reader, true);
+}
+
 /**
- * Reads a journal. Throws JournalCorruptError when it is damaged. If it `isForStart`, it leaves `finished` empty, and
- * the payloads of messages can be read only until the writer starts.
+ * Reads a locked journal, but leaves its messages on disk and `finished` empty. Throws JournalCorruptError when it is
+ * damaged.
  */
-export function recoverJournal(files: JournalReader, isForStart = false): RecoveredJournal {
-  const payloads = isForStart ? segmentPayloads(files) : undefined;
-  const live = new LiveEntries<Kept>();
+export function recoverForStart(
+  files: JournalReader & Pick<JournalFolder, "part">,
+): RecoveredJournal {
+  return recover(files, readerOnDisk(files), false);
+}
+
+function recover(
+  files: JournalReader,
+  reader: EntryReader,
+  needsFinished: boolean,
+): RecoveredJournal {
+  const index = new JournalIndex(new LiveEntries(), []);
   const finished = new FinishedMessages();
   let mesh: JournalMesh | undefined;
   let shapes: readonly Shape[] = [];
   const progress = new StoreProgress();
   let epoch = 0;
   let stopped = false;
+  let highestTarget = -1;
   const noteSequence = (sequence: number): void => {
     epoch = epochCovering(epoch, sequence);
   };
@@ -117,18 +132,47 @@ export function recoverJournal(files: JournalReader, isForStart = false): Recove
       const at = (word + ENTRY_DATA) >>> 1;
       for (let i = 0; i < words[word + ENTRY_SUBJECT]; i++) noteSequence(doubles[at + i * 2 + 1]);
     }
-    if (!isForStart) finished.apply(memory, word, ordinal);
-    const payloadAt =
-      payloads && ((from: number, length: number) => payloads(segment, from, length));
-    live.apply(memory, word, () => ({
-      ordinal,
-      value:
-        kind === EntryKind.ACCEPT ? messageAt(memory, word, payloadAt) : keptOf(memory, word, kind),
-    }));
+    if (kind === EntryKind.ACCEPT)
+      highestTarget = Math.max(highestTarget, Frame.target(words, word));
+    if (needsFinished) finished.apply(memory, word, ordinal);
+    if (index.segments.at(-1)?.number !== segment)
+      index.addSegment(emptySegment(segment, ordinal, 0));
+    index.addEntry(memory, word, word * 4);
   });
+  completeSegments(index, read);
+  const live = contentsOf(index, reader);
   epoch = resumedEpoch(epoch);
   progress.journalBatch = read.sequence - 1;
-  return { read, live, mesh, shapes, epoch, stopped, finished, progress };
+  return { read, index, live, highestTarget, mesh, shapes, epoch, stopped, finished, progress };
+}
+
+/** Adds the segments' lengths to the index, and the segments that have no entries. */
+function completeSegments({ segments }: JournalIndex, read: ReadJournal): void {
+  for (const [at, { number, bytes }] of read.segments.entries()) {
+    if (segments[at]?.number === number) segments[at].bytes = bytes;
+    else segments.splice(at, 0, emptySegment(number, segments[at]?.first ?? read.ordinal, bytes));
+  }
+}
+
+function contentsOf(index: JournalIndex, reader: EntryReader): LiveEntries<Kept> {
+  const unread: { readonly ordinal: number; value: Kept["value"] }[] = [];
+  const live = index.live.map<Kept>(
+    (ordinal) => unread[unread.push({ ordinal, value: 0 }) - 1],
+    (ordinal) => ({ value: contentAt(reader, index.placeOf(ordinal)) }),
+  );
+  // In the order of the files, so that each block is read once.
+  for (const entry of unread.sort((a, b) => a.ordinal - b.ordinal))
+    entry.value = contentAt(reader, index.placeOf(entry.ordinal));
+  return live;
+}
+
+function contentAt(reader: EntryReader, place: EntryPlace): Kept["value"] {
+  const window = reader.windowOf(place);
+  const { memory } = window;
+  const word = (place.offset - window.offset) / 4;
+  const kind = Frame.kind(memory.words, word);
+  if (kind !== EntryKind.ACCEPT) return keptOf(memory, word, kind);
+  return messageAt(memory, word, (from, length) => reader.payloadAt(window, from, length));
 }
 
 /** The snapshots of named agents, by row. */
@@ -207,114 +251,6 @@ export function messageAt(
     }),
   };
   return firstName === undefined ? message : { ...message, firstName };
-}
-
-/**
- * Builds the cut that a mesh resumes from: states, and unfinished messages in each sender's order. Spawned children are
- * not recovered, so their messages become dead letters. `nowMs` is the date.
- */
-export function cutOfJournal(
-  { live, mesh, shapes, epoch }: RecoveredJournal,
-  predictor: string,
-  nowMs: number,
-): Cut {
-  const { topology } = mesh as JournalMesh;
-  const { rows, agents, named, orchestrator } = createTopology(topology);
-  // Calls of named agents are addressed to coordinators.
-  const targets = named > 0 ? orchestrator : agents;
-  const unfinished = messagesOf(live);
-  const ofChildren = unfinished
-    .filter(({ target }) => target >= targets)
-    .map((message) => letterOf(message, "stopped", nowMs));
-  const messages = unfinished
-    .filter(({ target }) => target < targets)
-    .map((message) => {
-      const sender = message.sender < agents ? message.sender : -1;
-      const shiftMs = offsetOfOrigin(mesh, message.origin as number) - nowMs;
-      const leftMs = message.leftMs + shiftMs;
-      if (message.heldMs !== undefined)
-        return { ...message, sender, leftMs, heldMs: message.heldMs + shiftMs };
-      // A copy of each would double the memory for a long backlog.
-      return sender === message.sender && leftMs === message.leftMs
-        ? message
-        : { ...message, sender, leftMs };
-    });
-  return withChildRows({
-    version: CUT_VERSION,
-    takenMs: nowMs,
-    topology,
-    epoch,
-    shapes,
-    snapshots: [...live.states]
-      .filter(([agent]) => agent < agents)
-      .sort(([a], [b]) => a - b)
-      .map(([agent, { value }]) => ({ agent, bytes: value as Uint8Array })),
-    messages,
-    deadLetters: [...deadLettersOf(live), ...ofChildren],
-    belongings: sendsOf(live).filter(({ agent }) => agent < agents),
-    operations: [],
-    gathers: [],
-    registry: { rows, columns: {} },
-    arrivals: { kind: predictor, shares: [] },
-    routes: [],
-    counts: countsOfHeld(messages.length),
-  });
-}
-
-/** The unfinished messages in each sending thread's order, older runs first. */
-export function messagesOf(live: LiveEntries<Kept>): CutMessage[] {
-  const origins = [...live.messages].sort(([a], [b]) => a - b);
-  return origins.flatMap(([, messages]) =>
-    Array.from(messages.values(), ({ value }) => value as CutMessage).sort((a, b) =>
-      compareSequences(a.sequence, b.sequence),
-    ),
-  );
-}
-
-/** The dead letters, oldest first. */
-export function deadLettersOf({ letters }: LiveEntries<Kept>): CutDeadLetter[] {
-  return [...letters.values()]
-    .flatMap((ofOrigin) => [...ofOrigin.values()])
-    .map(({ message, mark: { code, atMs } }) =>
-      letterOf(message.value as CutMessage, DEAD_LETTER_REASONS[code] ?? "undecodable", atMs),
-    )
-    .sort((a, b) => a.atMs - b.atMs || a.sequence - b.sequence);
-}
-
-function letterOf(
-  message: CutMessage,
-  reason: CutDeadLetter["reason"],
-  atMs: number,
-): CutDeadLetter {
-  const { origin, sequence, target, sender, priority, payload: stored } = message;
-  // A letter is kept after the start, when its segment may be gone.
-  const payload =
-    stored !== undefined && "bytes" in stored ? { bytes: new Uint8Array(stored.bytes) } : stored;
-  return { origin: origin as number, sequence, reason, atMs, target, sender, priority, payload };
-}
-
-/** The send records of unfinished turns. */
-function sendsOf({ sends, messages }: LiveEntries<Kept>): SentResource[] {
-  const found: SentResource[] = [];
-  for (const [origin, turns] of sends)
-    for (const [sequence, sent] of turns) {
-      const turn = operationTurnOf(origin, sequence);
-      const message = messages.get(origin)?.get(sequence)?.value as CutMessage | undefined;
-      const agent = turn?.agent ?? message?.target;
-      if (agent === undefined) continue;
-      const named = turn === undefined ? sequence : turn.acts ? -turn.operation : turn.operation;
-      const createdMs = message?.createdMs ?? 0;
-      for (const [place, { value }] of sent)
-        found.push({
-          kind: "sent",
-          agent,
-          place,
-          sequence: named,
-          createdMs,
-          digest: value as number,
-        });
-    }
-  return found;
 }
 
 /** Throws MESH_JOURNAL_MISMATCH, describing both meshes, when a non-empty journal belongs to a different mesh. */

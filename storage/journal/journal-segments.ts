@@ -58,12 +58,12 @@ export interface ReadSegment {
   readonly tornBytes: number;
 }
 
-/** Called for each entry of a journal, in order. */
+/** Called for each entry of a journal, in order. `memory` has the whole segment with the number `segment`. */
 export type EntryVisitor = (
   memory: EntryMemory,
   word: number,
   ordinal: number,
-  segment: string,
+  segment: number,
 ) => void;
 
 /** The result of reading all segments of a journal. */
@@ -99,7 +99,7 @@ export function readJournal(files: JournalReader, visit: EntryVisitor): ReadJour
       memory = readMemory(files, segmentName(successor));
       end = headerOf(memory, segmentName(successor)).previousBytes;
     }
-    const read = readSegment(current, name, next, end, visit);
+    const read = readSegment(current, number, next, end, visit);
     const tornBytes = current.bytes.length - read.bytes;
     segments.push({ number, header, bytes: read.bytes, tornBytes });
     next = read.next;
@@ -148,11 +148,12 @@ function headerOf(memory: EntryMemory, name: string): SegmentHeader {
 /** Reads one segment up to `end`, or to where its last batch is torn. */
 function readSegment(
   memory: EntryMemory,
-  name: string,
+  number: number,
   first: Due,
   end: number | undefined,
   visit: EntryVisitor,
 ): { bytes: number; next: Due } {
+  const name = segmentName(number);
   const size = memory.bytes.length;
   const stop = end ?? size;
   if (stop > size)
@@ -167,7 +168,7 @@ function readSegment(
     }
     const fault = faultOfOrder(batch, sequence, ordinal);
     if (fault !== undefined) throw new JournalCorruptError(name, offset, fault);
-    visitEntries(memory, batch, (word, place) => visit(memory, word, place, name));
+    visitEntries(memory, batch, (word, place) => visit(memory, word, place, number));
     offset += batch.bytes;
     sequence = batch.sequence + 1;
     ordinal = batch.ordinal + batch.count;

@@ -24,13 +24,9 @@ import { ExtentFile } from "./journal-extent.ts";
 import { openJournalFiles } from "./journal-files.ts";
 import { LiveEntries, type LiveParts } from "./journal-live.ts";
 import type { JournalMesh } from "./journal-recovery.ts";
+import type { JournalStart } from "./journal-start.ts";
 import { isCopied } from "./journal-tail.ts";
-import {
-  JOURNAL_RETRY_MS,
-  type JournalPlace,
-  type JournalStart,
-  JournalWriter,
-} from "./journal-writer.ts";
+import { JOURNAL_RETRY_MS, type JournalPlace, JournalWriter } from "./journal-writer.ts";
 import { recordedOffsetMs, withOffset } from "./run-clocks.ts";
 
 /** The end of the data on disk, and the number of batches written in this run. */

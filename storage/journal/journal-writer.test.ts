@@ -365,7 +365,13 @@ test("a reader agrees with a model for any input, at every moment and across res
             break;
           case "restart":
             commit();
-            harness = new JournalHarness(harness.files, 1024);
+            try {
+              harness = new JournalHarness(harness.files, 1024);
+            } catch (error) {
+              // The pending fault has hit the start's sync.
+              expect(error).toMatchObject({ code: "MESH_JOURNAL_DISK" });
+              harness = new JournalHarness(harness.files, 1024);
+            }
             break;
           case "trouble": {
             let left = each.at;

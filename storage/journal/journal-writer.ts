@@ -2,7 +2,6 @@ import { journalDoubles } from "../../actors/thread/journal-memory.ts";
 import { RetryLock, releaseRetryLock, tryRetryLock } from "../../actors/thread/retry-lock.ts";
 import type { StoreProgress } from "../../actors/thread/store-progress.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SEGMENT_BYTES, segmentHeader } from "../../mailbox/journal-batch.ts";
 import {
@@ -12,13 +11,13 @@ import {
   NOTHING_LIVE,
 } from "../../mailbox/journal-entry.ts";
 import {
+  CELL_BYTES,
   EVERYTHING,
   JOURNAL_BATCHES,
   JOURNAL_DRAIN_REQUESTED,
   JOURNAL_ERRNO,
   JOURNAL_KIB,
   JOURNAL_REQUESTED,
-  JOURNAL_RETAINS,
   JOURNAL_STATE,
   JOURNAL_UNSAVED,
   JOURNAL_WRITTEN_F64,
@@ -27,25 +26,15 @@ import {
 import type { Ring } from "../../mailbox/ring.ts";
 import { BatchBuilder } from "./batch-builder.ts";
 import { DrainedEntries } from "./drained-entries.ts";
-import { FinishedMessages } from "./finished-messages.ts";
+import { type CompactorPorts, JournalCompactor } from "./journal-compactor.ts";
 import type { JournalExtent } from "./journal-extent.ts";
-import type { JournalFile, JournalFiles } from "./journal-files.ts";
-import type { LiveEntries } from "./journal-live.ts";
+import type { JournalFile } from "./journal-files.ts";
+import { emptySegment, type IndexedSegment, JournalIndex } from "./journal-index.ts";
 import { segmentName } from "./journal-segments.ts";
-import { SegmentCompaction } from "./segment-compaction.ts";
+import type { JournalStart } from "./journal-start.ts";
 
 /** Delay before a failed disk write is retried, ms. */
 export const JOURNAL_RETRY_MS = 250;
-
-/** Minimum number of full segments before the oldest is compacted. */
-const MIN_SEGMENTS = 4;
-/** Further segments before that if it has live entries. Most of those end meanwhile, and it then need not be read. */
-const EXTRA_SEGMENTS = 2;
-/**
- * Extra segments kept while a node is partitioned. If it loses its sectors, it must replay what it handled. Older
- * messages are only logged.
- */
-const RETAINED_SEGMENTS = 32;
 
 /** Passes over the entries per batch: see {@link passOf}. */
 const PASSES = 3;
@@ -56,22 +45,6 @@ const MAX_UNWRITTEN_BYTES = 16 * 1024 * 1024;
 /** While the disk fails, the rings are drained up to this size, bytes. They then fill, and stored agents wait. */
 const MAX_FAILING_BYTES = 64 * 1024 * 1024;
 
-/** The state from which the writer continues a journal. */
-export interface JournalStart {
-  readonly run: number;
-  /** The existing segments, oldest first, with their valid lengths. */
-  readonly segments: readonly { readonly number: number; readonly bytes: number }[];
-  /** The numbers of the next batch and the next entry. */
-  readonly sequence: number;
-  readonly ordinal: number;
-  /** The live entries, each with its ordinal. */
-  readonly live: LiveEntries<number>;
-  /** The store's count of commits that the journal has; 0 or absent if it has none. */
-  readonly storeCommits?: number;
-  /** Initial entries, from the cut that the mesh starts from. */
-  readonly inherited?: readonly Uint8Array[];
-}
-
 /** A byte position in a journal. */
 export interface JournalPlace {
   readonly segment: number;
@@ -79,12 +52,9 @@ export interface JournalPlace {
 }
 
 /** The writer's dependencies. */
-export interface JournalWriterPorts {
-  readonly files: JournalFiles;
+export interface JournalWriterPorts extends CompactorPorts {
   /** By thread: the ring through which it submits entries. */
   readonly rings: readonly Ring[];
-  /** The writer's shared status words (`layout.ts`). */
-  readonly control: Int32Array;
   /** The mesh's identity as JSON; written in every segment, and whenever `wallOffsetMs` has changed. */
   readonly mesh: (wallOffsetMs: number) => string;
   /** See `run-clocks.ts`. */
@@ -105,10 +75,6 @@ export interface JournalWriterPorts {
   };
   /** Shared with the SQLite store, if there is one. */
   readonly progress?: StoreProgress;
-  /** The size at which a segment is full, bytes. */
-  readonly segmentBytes: number;
-  /** Given if sectors move between nodes. Compaction then keeps each sector's recently finished messages. */
-  readonly topology?: Topology;
 }
 
 /**
@@ -124,17 +90,14 @@ export interface JournalWriterPorts {
 export class JournalWriter {
   readonly #ports: JournalWriterPorts;
   readonly #start: JournalStart;
-  readonly #live: LiveEntries<number>;
-  /** Undefined on a single node. */
-  readonly #finished: FinishedMessages | undefined;
+  readonly #index: JournalIndex;
+  readonly #compactor: JournalCompactor;
   readonly #draft = new BatchBuilder();
   readonly #drained = new DrainedEntries();
   /** Kept until they are on disk. */
   #inherited: readonly Uint8Array[];
   readonly #tails: Int32Array;
   readonly #controlDoubles: Float64Array;
-  /** Closed segments, oldest first. Those of this run have the ordinal that follows their last entry. */
-  readonly #segments: { readonly number: number; readonly bytes: number; readonly end?: number }[];
   #file: JournalFile | undefined;
   #number: number;
   /** Size of the open segment, or of the last one while none is open. */
@@ -148,12 +111,6 @@ export class JournalWriter {
   /** The same for the wall clock's offset, ms. */
   #offsetMs = 0;
   #draftedOffsetMs = 0;
-  #compaction: SegmentCompaction | undefined;
-  #limit = MIN_SEGMENTS;
-  /** The segments up to this number are compacted however few there are. */
-  #compactThrough = 0;
-  /** The segment that was being written when the oldest was last found live. That search is too slow for every batch. */
-  #foundLiveIn = -1;
   /** The oldest segment that the extent on disk names. */
   #recordedFirst = 0;
   /** A segment may have been deleted since the directory was last synced, also by the previous run. */
@@ -161,18 +118,17 @@ export class JournalWriter {
   #isFailing = false;
   /** Number of the newest segment that has a batch. */
   #lastWritten: number;
-  /** Whether the last batch had new entries, and whether it completed a compaction. */
-  #written = { hasUpdates: false, isCompacted: false };
+  /** Whether the last batch had new entries, and how many segments it has made unnecessary. */
+  #written = { hasUpdates: false, compacted: 0 };
 
   constructor(ports: JournalWriterPorts, start: JournalStart) {
     this.#ports = ports;
     this.#start = start;
     this.#controlDoubles = journalDoubles(ports.control);
-    this.#live = start.live;
-    this.#finished = ports.topology && FinishedMessages.of(ports.files);
+    this.#index = new JournalIndex(start.live, start.segments);
+    this.#compactor = new JournalCompactor(ports, this.#index);
     this.#inherited = start.inherited ?? [];
-    this.#segments = [...start.segments];
-    const last = this.#segments.at(-1);
+    const last = start.segments.at(-1);
     this.#number = last?.number ?? 0;
     this.#bytes = last?.bytes ?? -1;
     this.#lastWritten = start.segments.findLast(({ bytes }) => bytes > SEGMENT_BYTES)?.number ?? 0;
@@ -182,7 +138,7 @@ export class JournalWriter {
     this.#sequence = start.sequence;
     this.#ordinal = start.ordinal;
     this.#tails = Int32Array.from(ports.rings, ({ head }) => head);
-    Atomics.store(ports.control, JOURNAL_KIB, Math.ceil(this.#totalBytes() / 1024));
+    Atomics.store(ports.control, JOURNAL_KIB, Math.ceil(this.#index.bytes / 1024));
     this.#publishState(JournalState.RUNNING, 0);
   }
 
@@ -207,7 +163,7 @@ export class JournalWriter {
       this.#inherited.length > 0 ||
       this.#hasUnrecorded ||
       this.#isFailing ||
-      (this.#compaction !== undefined && (!this.#compaction.isDead || this.isCompactingAll))
+      this.#compactor.isDue
     );
   }
 
@@ -267,7 +223,7 @@ export class JournalWriter {
     // Before the rings are read, so that a request for later entries is kept.
     Atomics.store(this.#ports.control, JOURNAL_REQUESTED, 0);
     const hasUpdates = this.hasUpdates;
-    const hasWork = hasUpdates || this.#compaction !== undefined || this.#hasUnrecorded;
+    const hasWork = hasUpdates || this.#compactor.isDue || this.#hasUnrecorded;
     if (!hasWork && !this.#isFailing) return false;
     if (hasUpdates) this.drain();
     if (!this.#drained.isConsistent) {
@@ -287,8 +243,8 @@ export class JournalWriter {
       // After a failure this makes the batch non-empty, so that a recovered disk is noticed without new entries.
       if (this.#shapes === "") this.#addShapes();
       // Before the new entries, which may end the ones rewritten here.
-      const isCompacted = this.#draftCompaction();
-      const rewritten = this.#draft.count;
+      const newBytes = hasUpdates ? this.#newBytes : 0;
+      const compacted = this.#compactor.draft(this.#draft, this.#closed, newBytes);
       // After the tails are fixed, so that the count includes every commit on which those entries depend.
       this.#addStoreCommits();
       // Before the entries that may end them.
@@ -296,8 +252,8 @@ export class JournalWriter {
       if (hasUpdates) this.#collect();
       const ordinal = this.#ordinal;
       if (this.#draft.count > 0) this.#write();
-      this.#noteFinished(ordinal, rewritten, isCompacted);
-      this.#written = { hasUpdates, isCompacted };
+      this.#compactor.written(this.#draft, ordinal);
+      this.#written = { hasUpdates, compacted };
       return true;
     } catch (error) {
       this.#fail(error);
@@ -309,9 +265,9 @@ export class JournalWriter {
   release(): boolean {
     try {
       if (this.#written.hasUpdates) this.#acknowledge();
-      if (this.#written.isCompacted) this.#dropCompacted();
+      this.#deleteOldest(this.#written.compacted);
       if (this.#bytes >= this.#ports.segmentBytes) this.#closeSegment();
-      this.#beginCompaction();
+      this.#compactor.review(this.#closed);
     } catch (error) {
       this.#fail(error);
       return false;
@@ -326,18 +282,13 @@ export class JournalWriter {
 
   /** Has the next pumps rewrite the live entries of all segments so far, and delete those. Call it between pumps. */
   compactAll(): void {
-    this.#compactThrough = this.#number;
-    try {
-      if (this.#file !== undefined) this.#closeSegment();
-      this.#beginCompaction();
-    } catch (error) {
-      this.#fail(error);
-    }
+    this.#closeSegment();
+    this.#compactor.compactAll();
   }
 
   /** Whether a segment is left that {@link compactAll} has to delete. */
   get isCompactingAll(): boolean {
-    return this.#segments.length > 0 && this.#segments[0].number <= this.#compactThrough;
+    return this.#compactor.isCompactingAll;
   }
 
   /** Writes the remaining entries, then a clean-stop entry. */
@@ -346,7 +297,7 @@ export class JournalWriter {
     if (this.hasUpdates) Atomics.store(this.#ports.control, JOURNAL_UNSAVED, 1);
     if (this.#file !== undefined && !this.#isFailing) {
       this.#draft.clear();
-      this.#draft.addText(EntryKind.STOPPED, this.#live.isEmpty ? NOTHING_LIVE : "");
+      this.#draft.addText(EntryKind.STOPPED, this.#index.live.isEmpty ? NOTHING_LIVE : "");
       try {
         this.#write();
       } catch (error) {
@@ -359,26 +310,16 @@ export class JournalWriter {
     this.#publishState(JournalState.STOPPED, Atomics.load(this.#ports.control, JOURNAL_ERRNO));
   }
 
-  /** Adds the next chunk of the running compaction to the draft; true when it was the last. */
-  #draftCompaction(): boolean {
-    const { topology } = this.#ports;
-    if (this.#compaction?.draft(this.#draft, this.#live) !== true) return false;
-    if (this.#finished !== undefined && topology !== undefined)
-      this.#compaction.draftFinished(this.#draft, this.#finished, topology);
-    return true;
+  /** The number of segments that take no more entries. */
+  get #closed(): number {
+    return this.#index.segments.length - (this.#file === undefined ? 0 : 1);
   }
 
-  /** Tracks finished messages in the written draft, which begins with `ordinal` and with `rewritten` old entries. */
-  #noteFinished(ordinal: number, rewritten: number, isCompacted: boolean): void {
-    const finished = this.#finished;
-    if (finished === undefined) return;
-    this.#draft.visit((memory, word, place) => {
-      // A rewritten entry does not finish its messages a second time, so they keep their age.
-      const isAccept = Frame.kind(memory.words, word) === EntryKind.ACCEPT;
-      if (isAccept || place >= rewritten) finished.apply(memory, word, ordinal + place);
-    });
-    if (isCompacted)
-      finished.rewritten((this.#compaction as SegmentCompaction).lastOrdinal, ordinal);
+  /** The size of the entries that {@link #collect} adds, bytes. Main's are rounded up to whole cells. */
+  get #newBytes(): number {
+    const [main] = this.#ports.rings;
+    const cells = main === undefined ? 0 : Math.max(0, (this.#tails[0] - main.head) | 0);
+    return this.#drained.bytes + cells * CELL_BYTES;
   }
 
   /** Finds what the threads had submitted at a single moment. */
@@ -435,10 +376,10 @@ export class JournalWriter {
     return isRecorded;
   }
 
-  /** The oldest segment that may have live entries. Leaving out one that is about to be deleted saves that a sync. */
+  /** The oldest segment that may have live entries. Leaving out those that are about to be deleted saves that a sync. */
   get #firstNeeded(): number {
-    const oldest = this.#segments[0]?.number ?? this.#number;
-    return this.#compaction?.isDead === true ? oldest + 1 : oldest;
+    const oldest = this.#index.segments[0]?.number ?? this.#number;
+    return oldest + this.#compactor.deadSegments(this.#closed);
   }
 
   /** Writes the draft and syncs it. */
@@ -457,12 +398,14 @@ export class JournalWriter {
       // After a failed sync the cached pages may be lost, whatever a second sync reports, so continue in a new segment.
       // Truncate first, or a start after a crash would find a batch that was reported as failed.
       this.#truncate(file);
-      this.#abandon();
+      this.#closeSegment();
       throw error;
     }
     this.#lastWritten = this.#number;
     this.#inherited = [];
+    const offset = this.#bytes;
     this.#bytes += batch.length;
+    (this.#index.segments.at(-1) as IndexedSegment).bytes = this.#bytes;
     const { extent, progress } = this.#ports;
     const first = Math.max(this.#firstNeeded, this.#recordedFirst);
     extent?.advance?.({ first, last: this.#number, bytes: this.#bytes });
@@ -470,15 +413,13 @@ export class JournalWriter {
     this.#storeCommits = this.#draftedCommits;
     this.#offsetMs = this.#draftedOffsetMs;
     this.#sequence++;
-    this.#draft.visit((memory, word, place) => {
-      this.#live.apply(memory, word, () => this.#ordinal + place);
-    });
+    this.#draft.visit((memory, word) => this.#index.addEntry(memory, word, offset + word * 4));
     this.#ordinal += this.#draft.count;
     this.#controlDoubles[JOURNAL_WRITTEN_F64] += batch.length;
     // The count wraps. A copy that reported batch `EVERYTHING` would let the next batches pass without a copy.
     const isSkipped = Atomics.load(this.#ports.control, JOURNAL_BATCHES) + 1 === EVERYTHING;
     Atomics.add(this.#ports.control, JOURNAL_BATCHES, isSkipped ? 2 : 1);
-    Atomics.store(this.#ports.control, JOURNAL_KIB, Math.ceil(this.#totalBytes() / 1024));
+    Atomics.store(this.#ports.control, JOURNAL_KIB, Math.ceil(this.#index.bytes / 1024));
   }
 
   /** Truncates a partial batch, which must not precede the next one. */
@@ -486,18 +427,16 @@ export class JournalWriter {
     try {
       file.truncate(this.#bytes);
     } catch {
-      this.#abandon();
+      this.#closeSegment();
     }
   }
 
   /** Closes the open segment at its last synced length, which the next segment's header records. */
-  #abandon(): void {
+  #closeSegment(): void {
     const file = this.#file;
-    if (file === undefined) return;
     this.#file = undefined;
-    this.#segments.push({ number: this.#number, bytes: this.#bytes });
-    // It is abandoned even if that fails.
-    attempt(() => file.close());
+    // Its batches are on disk, so a failure to close it loses nothing.
+    attempt(() => file?.close());
   }
 
   /** Tells the threads that their entries are on disk. */
@@ -546,50 +485,28 @@ export class JournalWriter {
     this.#file = file;
     this.#number = number;
     this.#bytes = SEGMENT_BYTES;
+    this.#index.addSegment(emptySegment(number, this.#ordinal, SEGMENT_BYTES));
     this.#recordExtent(SEGMENT_BYTES);
   }
 
-  #closeSegment(): void {
-    this.#file?.close();
-    this.#file = undefined;
-    this.#segments.push({ number: this.#number, bytes: this.#bytes, end: this.#ordinal });
-  }
-
-  /** Starts compacting the oldest segment when there are too many. */
-  #beginCompaction(): void {
-    const retained = Atomics.load(this.#ports.control, JOURNAL_RETAINS) * RETAINED_SEGMENTS;
-    const isForced = this.isCompactingAll && retained === 0;
-    if (this.#compaction !== undefined) return;
-    if (!isForced && this.#segments.length < this.#limit + retained) return;
-    const [{ number, bytes, end }] = this.#segments;
-    const isKnown = end !== undefined && this.#finished === undefined;
-    const mayWait = !isForced && isKnown && this.#segments.length < this.#limit + EXTRA_SEGMENTS;
-    if (mayWait && this.#foundLiveIn === this.#number) return;
-    const isDead = isKnown && !this.#live.some((each) => each < end);
-    if (mayWait && !isDead) {
-      this.#foundLiveIn = this.#number;
-      return;
-    }
-    this.#compaction = new SegmentCompaction(this.#ports.files, number, bytes, isDead);
-  }
-
-  #dropCompacted(): void {
-    const { files } = this.#ports;
-    const { number, bytes, rewritten } = this.#compaction as SegmentCompaction;
-    // A record that still names this segment would stop the next start.
-    if (this.#recordedFirst <= number && !this.#recordExtent(this.#bytes, number + 1))
+  #deleteOldest(count: number): void {
+    if (count === 0) return;
+    const { segments } = this.#index;
+    const { isCompactingAll } = this;
+    const first = segments[0].number + count;
+    // A record that still names one of them would stop the next start.
+    if (this.#recordedFirst < first && !this.#recordExtent(this.#bytes, first))
       this.#ports.extent?.remove();
-    // If this deletion reached the disk before the previous one, entries that this segment ends would be live again.
-    if (this.#hasDeleted) this.#syncDirectory();
-    files.remove(segmentName(number));
-    this.#hasDeleted = true;
+    for (let left = count; left > 0; left--) {
+      // If this deletion reached the disk before the previous one, entries that this segment ends would be live again.
+      if (this.#hasDeleted) this.#syncDirectory();
+      this.#ports.files.remove(segmentName(segments[0].number));
+      this.#hasDeleted = true;
+      segments.shift();
+    }
     // Otherwise the sync for the next segment covers it. An erasure must not wait for that.
-    if (this.isCompactingAll) this.#syncDirectory();
-    this.#segments.shift();
-    this.#compaction = undefined;
-    // If most of the segment was live, compacting as often would rewrite the same entries repeatedly.
-    if (rewritten > bytes / 2) this.#limit++;
-    else this.#limit = Math.max(MIN_SEGMENTS, this.#limit - 1);
+    if (isCompactingAll) this.#syncDirectory();
+    Atomics.store(this.#ports.control, JOURNAL_KIB, Math.ceil(this.#index.bytes / 1024));
   }
 
   #sync(file: JournalFile): void {
@@ -609,7 +526,7 @@ export class JournalWriter {
 
   #fail(error: unknown): void {
     this.#isFailing = true;
-    this.#compaction = undefined;
+    this.#compactor.reset();
     // Shapes in the failed batch were not written, and entries encoded with them are unreadable without them.
     this.#shapes = "";
     this.#reclaim();
@@ -624,32 +541,17 @@ export class JournalWriter {
    * finished messages again.
    */
   #reclaim(): void {
-    try {
-      for (let [oldest] = this.#segments; oldest !== undefined; [oldest] = this.#segments) {
-        // Keep the newest batch, which determines the next run number.
-        if (oldest.number >= this.#lastWritten) return;
-        this.#draft.clear();
-        const compaction = new SegmentCompaction(this.#ports.files, oldest.number, oldest.bytes);
-        if (!compaction.draft(this.#draft, this.#live) || this.#draft.count > 0) return;
-        this.#compaction = compaction;
-        this.#dropCompacted();
-      }
-    } catch {
-      // Nothing more can be done with the disk now.
-    } finally {
-      this.#compaction = undefined;
-    }
+    // Keep the newest batch, which determines the next run number.
+    const dead = this.#index.segments.findIndex(
+      ({ number, liveBytes }) => liveBytes > 0 || number >= this.#lastWritten,
+    );
+    // If this fails too, nothing more can be done with the disk now, and the first failure is reported.
+    attempt(() => this.#deleteOldest(Math.max(0, dead)));
   }
 
   #publishState(state: number, errno: number): void {
     Atomics.store(this.#ports.control, JOURNAL_ERRNO, Math.abs(errno));
     Atomics.store(this.#ports.control, JOURNAL_STATE, state);
-  }
-
-  #totalBytes(): number {
-    let bytes = this.#file === undefined ? 0 : this.#bytes;
-    for (const segment of this.#segments) bytes += segment.bytes;
-    return bytes;
   }
 }
 

@@ -57,19 +57,21 @@ import { topologyFrom } from "../freeze/cut-topology.ts";
 import { endLoadingRestore } from "../pending-restore.ts";
 import { openAttemptFile, removeAttemptFile } from "./attempt-file.ts";
 import { JournalAlarm } from "./journal-alarm.ts";
+import { resumedCut } from "./journal-cut.ts";
 import { ExtentFile } from "./journal-extent.ts";
 import { JOURNAL_DIRECTORY, openJournalFiles } from "./journal-files.ts";
 import { LiveEntries } from "./journal-live.ts";
 import {
   checkJournalMesh,
-  cutOfJournal,
   eventsOfJournal,
   type JournalMesh,
+  type Kept,
   namedSnapshotsOf,
   type RecoveredJournal,
-  recoverJournal,
+  recoverForStart,
   type StoredEvent,
 } from "./journal-recovery.ts";
+import { continueJournal, type JournalEnd } from "./journal-start.ts";
 import { JournalTail } from "./journal-tail.ts";
 import type { JournalTask, JournalWorkerEvent } from "./journal-worker.ts";
 import { JOURNAL_RETRY_MS } from "./journal-writer.ts";
@@ -116,7 +118,10 @@ export interface JournalSettings extends Pick<MeshPlan, "predictor" | "maxPayloa
 
 /** What main needs from a running journal; the simulator has its own implementation. */
 export interface RunningJournal
-  extends Pick<MeshJournal, "cut" | "events" | "flushed" | "acts" | "takeUnfinished" | "resumed"> {
+  extends Pick<
+    MeshJournal,
+    "cut" | "backlog" | "events" | "flushed" | "acts" | "takeUnfinished" | "resumed"
+  > {
   readonly population?: PopulationFile;
   readonly status?: MeshJournal["status"];
 }
@@ -143,6 +148,8 @@ export class MeshJournal implements Journal {
   readonly tail: JournalTail | undefined;
   /** The recovered state to resume from; undefined when there is none, and once the mesh has started. */
   cut: Cut | undefined;
+  /** The messages that belong to `cut`. They can be read until {@link begin}. */
+  backlog: Iterable<CutMessage> = [];
   /** The recovered events whose listeners may not have run, until main has taken them. */
   readonly events: StoredEvent[];
   readonly progress: StoreProgress;
@@ -151,7 +158,9 @@ export class MeshJournal implements Journal {
   /** The journal has no `extent.json`, so the loss of its end would not have been noticed. */
   readonly #isUnchecked: boolean;
   #droppedRows: readonly number[] = [];
-  #recovered: RecoveredJournal;
+  /** Undefined once the recovered data has been handed on. */
+  #recovered: RecoveredJournal | undefined;
+  #end: JournalEnd | undefined;
   readonly #dataDir: string;
   readonly #directory: string;
   readonly #lock: FolderLock;
@@ -198,7 +207,7 @@ export class MeshJournal implements Journal {
       }
       const nowMs = systemClock.nowMs();
       const files = openJournalFiles(this.#directory);
-      const recovered = recoverJournal(files, true);
+      const recovered = recoverForStart(files);
       this.#recovered = recovered;
       const { mesh, live, read } = recovered;
       extent.check(read, mesh?.id);
@@ -216,18 +225,16 @@ export class MeshJournal implements Journal {
         checkJournalMesh(this.#directory, recovered, this.#mesh);
       if (!live.isEmpty && options.from !== undefined) throw notEmpty(this.#directory);
       const dateMs = toDateMs(systemClock, nowMs);
-      this.cut = live.isEmpty ? undefined : cutOfJournal(recovered, settings.predictor, dateMs);
+      const resumed = live.isEmpty ? undefined : resumedCut(recovered, settings.predictor, dateMs);
+      this.cut = resumed?.cut;
+      this.backlog = resumed?.backlog ?? [];
       this.events = eventsOfJournal(recovered, dateMs);
       if (recovered.stopped || live.messageCount === 0) removeAttemptFile(dataDir);
-      else this.#attemptFile = openAttemptFile(dataDir, this.cut?.messages ?? []);
-      // Main holds the lock, so no other process can be writing this segment.
-      if (read.headerless !== undefined) {
-        files.remove(read.headerless);
-        files.syncDirectory();
-      }
+      else this.#attemptFile = openAttemptFile(dataDir, []);
+      this.#end = continueJournal(files, recovered);
       this.#restored = {
         agents: this.cut?.snapshots.length ?? 0,
-        messages: this.cut?.messages.length ?? 0,
+        messages: resumed?.messageCount ?? 0,
         operations: 0,
         elapsedMs: systemClock.nowMs() - nowMs,
         tornBytes: read.segments.at(-1)?.tornBytes ?? 0,
@@ -247,6 +254,7 @@ export class MeshJournal implements Journal {
     this.plan = {
       run: id + run,
       restored: this.cut !== undefined || this.#inherits,
+      restoredMessages: this.#restored.messages,
       ringBytes,
       checkpointMs: settings.checkpointMs,
       memory: new SharedArrayBuffer(journalBytes(this.#threads, ringBytes)),
@@ -258,7 +266,7 @@ export class MeshJournal implements Journal {
   }
 
   #openTail(id: number): JournalTail {
-    const last = this.#recovered.read.segments.at(-1);
+    const last = this.#end?.segments.at(-1);
     const end = { segment: last?.number ?? 0, offset: last?.bytes ?? 0 };
     const files = openJournalFiles(this.#directory);
     const whileOpen: Scheduler = (delayMs, act) =>
@@ -273,12 +281,12 @@ export class MeshJournal implements Journal {
 
   /** The recovered snapshots of named agents, by row. Call it before {@link begin}. */
   namedSnapshots(): ReadonlyMap<number, Uint8Array> {
-    return namedSnapshotsOf(this.#recovered);
+    return namedSnapshotsOf(this.#recovered as RecoveredJournal);
   }
 
   /** Starts without the recovered snapshots of these rows. Call it once, before {@link begin}. */
   dropSnapshots(rows: readonly number[]): void {
-    const { states } = this.#recovered.live;
+    const { states } = (this.#recovered as RecoveredJournal).live;
     for (const row of rows) states.delete(row);
     this.#droppedRows = rows;
     // In place, because the start's options refer to the cut.
@@ -301,7 +309,9 @@ export class MeshJournal implements Journal {
   /** Starts the writer. Resolves when the entries inherited from another mesh's cut are on disk. */
   async begin(plan: MeshPlan, log: Log, onIncident: (incident: Incident) => void): Promise<void> {
     const { memory } = plan;
-    const { read, live } = this.#recovered;
+    const end = this.#end as JournalEnd;
+    this.#end = undefined;
+    this.backlog = [];
     const inherited = this.#inherits
       ? [...inheritedEntries(plan), ...this.#inheritedLetters.flatMap(entriesOfLetter)]
       : this.#droppedRows.map(endedEntry);
@@ -322,10 +332,8 @@ export class MeshJournal implements Journal {
       isCopied: this.tail !== undefined,
       start: {
         run,
-        segments: read.segments.map(({ number, bytes }) => ({ number, bytes })),
-        sequence: read.sequence,
-        ordinal: read.ordinal,
-        live: live.map(({ ordinal }) => ordinal),
+        ...end,
+        live: end.live.parts,
         storeCommits: this.#recoveredCommits,
         inherited,
       },
@@ -371,12 +379,10 @@ export class MeshJournal implements Journal {
 
   /** Returns the recovered operations and states, once, and releases the recovered data. */
   takeUnfinished(): Pick<RecoveredJournal["live"], "operations" | "states"> {
-    const { live } = this.#recovered;
-    this.#recovered = { ...this.#recovered, live: new LiveEntries() };
-    // The start's options still refer to the cut, and a backlog may have millions of messages.
-    (this.cut?.messages as CutMessage[] | undefined)?.splice(0);
+    const { operations, states } = this.#recovered?.live ?? new LiveEntries<Kept>();
+    this.#recovered = undefined;
     this.cut = undefined;
-    return live;
+    return { operations, states };
   }
 
   /** Records the number of resumed operations. */

@@ -15,16 +15,10 @@ import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import type { Shape } from "../../mailbox/values/shapes.ts";
 import type { MessageNames } from "./finished-messages.ts";
+import { deadLettersOf, messagesOf } from "./journal-cut.ts";
 import type { JournalReader } from "./journal-files.ts";
 import type { LiveOperation } from "./journal-live.ts";
-import {
-  deadLettersOf,
-  messageAt,
-  messagesOf,
-  type RecoveredJournal,
-  recoverJournal,
-  textOf,
-} from "./journal-recovery.ts";
+import { messageAt, type RecoveredJournal, recoverJournal, textOf } from "./journal-recovery.ts";
 import { readJournal } from "./journal-segments.ts";
 import { NameMap } from "./name-map.ts";
 
@@ -144,7 +138,7 @@ export class OrphanedJournal {
   }
 
   #openFor(from: number, to: number, coordinator: number): CutMessage[] {
-    this.#open ??= messagesOf(this.#journal.live);
+    this.#open ??= [...messagesOf(this.#journal.live)];
     return this.#open.filter(
       ({ target }) => (target >= from && target < to) || target === coordinator,
     );

@@ -1,3 +1,5 @@
+import { compareSequences } from "../../actors/thread/epoch-ids.ts";
+
 /** Consecutive sequence numbers that share a page. */
 const PAGE = 32;
 
@@ -26,8 +28,8 @@ export class SequenceMap<Value> {
     return this.get(sequence) !== undefined;
   }
 
-  /** `value` must not be undefined. */
-  set(sequence: number, value: Value): this {
+  /** Stores a value, which must not be undefined. Returns the one that it replaces, if any. */
+  swap(sequence: number, value: Value): Value | undefined {
     const number = Math.floor(sequence / PAGE);
     let page = this.pages.get(number);
     if (page === undefined) {
@@ -37,11 +39,18 @@ export class SequenceMap<Value> {
     }
     // Not `%`, which calls into the C library for numbers beyond 32 bits.
     const at = sequence - number * PAGE;
-    if (page[at] === undefined) {
+    const replaced = page[at] as Value | undefined;
+    if (replaced === undefined) {
       (page[PAGE] as number)++;
       this.size++;
     }
     page[at] = value;
+    return replaced;
+  }
+
+  /** `value` must not be undefined. */
+  set(sequence: number, value: Value): this {
+    this.swap(sequence, value);
     return this;
   }
 
@@ -58,11 +67,14 @@ export class SequenceMap<Value> {
     return value as Value;
   }
 
-  /** In no particular order. */
+  /** In the order in which one thread issues the numbers. */
   *[Symbol.iterator](): IterableIterator<[sequence: number, value: Value]> {
-    for (const [number, page] of this.pages)
+    const numbers = [...this.pages.keys()].sort((a, b) => compareSequences(a * PAGE, b * PAGE));
+    for (const number of numbers) {
+      const page = this.pages.get(number) ?? [];
       for (let at = 0; at < PAGE; at++)
         if (page[at] !== undefined) yield [number * PAGE + at, page[at] as Value];
+    }
   }
 
   *keys(): IterableIterator<number> {
@@ -71,5 +83,35 @@ export class SequenceMap<Value> {
 
   *values(): IterableIterator<Value> {
     for (const [, value] of this) yield value;
+  }
+}
+
+/** A read-only view of a {@link SequenceMap}, whose values are computed at each access and not kept. */
+export class MappedSequences<Source, Value> extends SequenceMap<Value> {
+  readonly #source: SequenceMap<Source>;
+  readonly #change: (value: Source) => Value;
+
+  constructor(source: SequenceMap<Source>, change: (value: Source) => Value) {
+    super();
+    this.size = source.size;
+    this.#source = source;
+    this.#change = change;
+  }
+
+  override get(sequence: number): Value | undefined {
+    const value = this.#source.get(sequence);
+    return value === undefined ? undefined : this.#change(value);
+  }
+
+  override has(sequence: number): boolean {
+    return this.#source.has(sequence);
+  }
+
+  override *[Symbol.iterator](): IterableIterator<[sequence: number, value: Value]> {
+    for (const [sequence, value] of this.#source) yield [sequence, this.#change(value)];
+  }
+
+  override keys(): IterableIterator<number> {
+    return this.#source.keys();
   }
 }

@@ -4,15 +4,16 @@ import { MeshError } from "../../api/actor/errors.ts";
 import { doneEntry, endedEntry } from "../../mailbox/journal-entry.ts";
 import { JOURNAL_CONTROL_WORDS } from "../../mailbox/layout.ts";
 import { SEGMENT_BYTES } from "./journal.ts";
+import { cutOfJournal } from "./journal-cut.ts";
 import { ExtentFile } from "./journal-extent.ts";
 import { JOURNAL_DIRECTORY, type JournalFolder, openJournalFiles } from "./journal-files.ts";
 import {
-  cutOfJournal,
   type JournalMesh,
   namedSnapshotsOf,
   type RecoveredJournal,
-  recoverJournal,
+  recoverForStart,
 } from "./journal-recovery.ts";
+import { continueJournal } from "./journal-start.ts";
 import { JournalWriter } from "./journal-writer.ts";
 import { type StoredCall, storedCalls } from "./stored-calls.ts";
 
@@ -88,10 +89,10 @@ export class StoppedJournal {
     this.#write(entries, (writer) => writer.compactAll(), change);
   }
 
-  /** Reads the journal. The payloads of its messages can be read until the next write. */
+  /** Reads the journal. Its messages can be read until the next write. */
   recover(): RecoveredJournal {
     if (this.#recovered !== undefined) return this.#recovered;
-    const recovered = recoverJournal(this.#files, true);
+    const recovered = recoverForStart(this.#files);
     new ExtentFile(this.#dataDir).check(recovered.read, recovered.mesh?.id);
     this.#recovered = recovered;
     return recovered;
@@ -103,11 +104,11 @@ export class StoppedJournal {
     begin: (writer: JournalWriter) => void,
     change: Partial<JournalMesh> = {},
   ): void {
-    const { mesh: stored, read, live, shapes, epoch } = this.recover();
+    const recovered = this.recover();
+    const { mesh: stored, shapes, epoch } = recovered;
     if (stored === undefined) return;
     this.#recovered = undefined;
     const mesh = { ...stored, ...change };
-    if (read.headerless !== undefined) this.#files.remove(read.headerless);
     const extent = new ExtentFile(this.#dataDir);
     const run = mesh.run + 1;
     const writer = new JournalWriter(
@@ -124,10 +125,7 @@ export class StoppedJournal {
       },
       {
         run,
-        segments: read.segments.map(({ number, bytes }) => ({ number, bytes })),
-        sequence: read.sequence,
-        ordinal: read.ordinal,
-        live: live.map(({ ordinal }) => ordinal),
+        ...continueJournal(this.#files, recovered),
         storeCommits: this.#recordedCommits,
         inherited,
       },

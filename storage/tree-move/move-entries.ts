@@ -21,7 +21,7 @@ export function moveEntries({ live }: RecoveredJournal, moved: Cut): Uint8Array[
   // The lowest numbers are those of the first process, so no later one uses them.
   for (const [i, record] of records.entries()) entries.push(openedEntry(i + 1, record));
   for (const [origin, messages] of [...live.messages, ...live.letters])
-    for (const [sequence] of messages)
+    for (const sequence of messages.keys())
       if (!kept.has(`${origin} ${sequence}`)) entries.push(doneEntry(origin, sequence));
   for (const { agent, bytes } of moved.snapshots) entries.push(stateEntry(agent, bytes));
   for (const message of moved.messages) {

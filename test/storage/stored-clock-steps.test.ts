@@ -1,10 +1,12 @@
 // What a mesh has stored after its wall clock was set.
+
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { latestBackup, verifyBackup } from "../../runtime/backups/backup-files.ts";
 import { readCut } from "../../storage/freeze/cut-file.ts";
+import { cutOfJournal } from "../../storage/journal/journal-cut.ts";
 import { openJournalFiles } from "../../storage/journal/journal-files.ts";
-import { cutOfJournal, recoverJournal } from "../../storage/journal/journal-recovery.ts";
+import { recoverJournal } from "../../storage/journal/journal-recovery.ts";
 import { copyOfData, fixturePath } from "../support/fixtures.ts";
 
 /** The date at which the journal's second run was killed. */

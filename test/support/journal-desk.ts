@@ -16,8 +16,8 @@ import {
 } from "../../mailbox/journal-entry.ts";
 import { JOURNAL_CONTROL_WORDS } from "../../mailbox/layout.ts";
 import { Ring, ringBytes } from "../../mailbox/ring.ts";
-import { LiveEntries } from "../../storage/journal/journal-live.ts";
 import { type RecoveredJournal, recoverJournal } from "../../storage/journal/journal-recovery.ts";
+import { continueJournal } from "../../storage/journal/journal-start.ts";
 import { JournalWriter } from "../../storage/journal/journal-writer.ts";
 import { MemoryJournal } from "./memory-journal.ts";
 
@@ -63,8 +63,7 @@ export class JournalHarness {
         (_, thread) => new Ring(this.#memory, thread * ringBytes(RING_BYTES), RING_BYTES),
       );
     this.#rings = rings();
-    const { read, live } = recoverJournal(files);
-    if (read.headerless !== undefined) files.remove(read.headerless);
+    const end = continueJournal(files, recoverJournal(files));
     this.writer = new JournalWriter(
       {
         files,
@@ -78,10 +77,7 @@ export class JournalHarness {
       },
       {
         run: 1,
-        segments: read.segments.map(({ number, bytes }) => ({ number, bytes })),
-        sequence: read.sequence,
-        ordinal: read.ordinal,
-        live: LiveEntries.of(live.map(({ ordinal }) => ordinal)),
+        ...end,
       },
     );
   }

@@ -12,7 +12,9 @@ import { seededRandom } from "../../platform/clock.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { bootWorker } from "../../runtime/workers/worker-boot.ts";
 import { restoreCut } from "../../storage/freeze/cut-restorer.ts";
-import { cutOfJournal, recoverJournal } from "../../storage/journal/journal-recovery.ts";
+import { cutOfJournal } from "../../storage/journal/journal-cut.ts";
+import { recoverJournal } from "../../storage/journal/journal-recovery.ts";
+import { continueJournal } from "../../storage/journal/journal-start.ts";
 import { JournalWriter } from "../../storage/journal/journal-writer.ts";
 import { completeSupervision } from "../../supervisors/restart.ts";
 import { SeededRandom } from "../../testing/simulator/random.ts";
@@ -335,8 +337,7 @@ class JournalStorm {
 
   async #begin(): Promise<void> {
     const found = recoverJournal(this.#disk);
-    const { read, live } = found;
-    if (read.headerless !== undefined) this.#disk.remove(read.headerless);
+    const { live } = found;
     const cut = live.isEmpty ? undefined : cutOfJournal(found, "arrival", this.#nowMs);
     const run = ++this.#run;
     const plan = planOf(run, cut !== undefined);
@@ -356,10 +357,7 @@ class JournalStorm {
       },
       {
         run,
-        segments: read.segments.map(({ number, bytes }) => ({ number, bytes })),
-        sequence: read.sequence,
-        ordinal: read.ordinal,
-        live: live.map(({ ordinal }) => ordinal),
+        ...continueJournal(this.#disk, found),
       },
     );
     this.#main = this.#dispatcher(plan, 0);

@@ -29,17 +29,17 @@ export class MemoryJournal implements JournalFiles {
     return this.#entry(name).bytes.slice();
   }
 
+  part(name: string, offset: number, length: number): Uint8Array | undefined {
+    return this.files.get(name)?.bytes.slice(offset, offset + length);
+  }
+
   create(name: string): JournalFile {
     this.#step({ do: "create", name });
     if (this.files.has(name)) throw new Error(`${name} exists`);
     this.files.set(name, { bytes: new Uint8Array(0), synced: new Uint8Array(0) });
     return {
       append: (bytes) => this.#append(name, bytes),
-      sync: () => {
-        this.#step({ do: "sync", name });
-        const entry = this.#entry(name);
-        entry.synced = entry.bytes;
-      },
+      sync: () => this.syncFile(name),
       truncate: (length) => {
         this.#step({ do: "truncate", name, length });
         const entry = this.#entry(name);
@@ -52,6 +52,12 @@ export class MemoryJournal implements JournalFiles {
   remove(name: string): void {
     this.#step({ do: "remove", name });
     this.files.delete(name);
+  }
+
+  syncFile(name: string): void {
+    this.#step({ do: "sync", name });
+    const entry = this.#entry(name);
+    entry.synced = entry.bytes;
   }
 
   syncDirectory(): void {

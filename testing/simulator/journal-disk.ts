@@ -62,6 +62,12 @@ export class JournalDisk implements JournalFolder {
     this.files.delete(name);
   }
 
+  syncFile(name: string): void {
+    const file = this.files.get(name);
+    if (file === undefined) throw new Error(`no file ${name}`);
+    file.synced = file.bytes.length;
+  }
+
   syncDirectory(): void {}
 
   /** Simulates a machine crash and reboot. */

@@ -6,7 +6,7 @@ import {
   requestWrite,
 } from "../../actors/thread/journal-memory.ts";
 import type { JournalPlan } from "../../actors/thread/memory.ts";
-import type { Cut } from "../../api/mesh/cut.ts";
+import type { Cut, CutMessage } from "../../api/mesh/cut.ts";
 import type { PredictorKind } from "../../coordination/prediction/prediction.ts";
 import {
   createTopology,
@@ -20,14 +20,15 @@ import { CELL_BYTES, JOURNAL_BATCHES } from "../../mailbox/layout.ts";
 import type { Ring } from "../../mailbox/ring.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { RunningJournal } from "../../storage/journal/journal.ts";
+import { resumedCut } from "../../storage/journal/journal-cut.ts";
 import { LiveEntries } from "../../storage/journal/journal-live.ts";
 import {
-  cutOfJournal,
   eventsOfJournal,
   type RecoveredJournal,
-  recoverJournal,
+  recoverForStart,
   type StoredEvent,
 } from "../../storage/journal/journal-recovery.ts";
+import { continueJournal, type JournalEnd } from "../../storage/journal/journal-start.ts";
 import { isCopied, JournalTail } from "../../storage/journal/journal-tail.ts";
 import { JournalWriter } from "../../storage/journal/journal-writer.ts";
 import { entriesOfLetter } from "../../storage/journal/letter-entries.ts";
@@ -72,6 +73,7 @@ export class SimulatedJournal implements RunningJournal {
   readonly plan: JournalPlan;
   readonly tail: JournalTail;
   readonly cut: Cut | undefined;
+  readonly backlog: Iterable<CutMessage>;
   readonly events: StoredEvent[];
   /** Set it to slow the disk: the least time for a batch, ms. */
   leastWriteMs = 0;
@@ -82,6 +84,7 @@ export class SimulatedJournal implements RunningJournal {
   readonly #isAlive: () => boolean;
   readonly #options: SimulatedJournalOptions;
   #recovered: RecoveredJournal;
+  readonly #end: JournalEnd;
   readonly #mesh: NonNullable<RecoveredJournal["mesh"]>;
   readonly #rings: readonly Ring[];
   readonly #control: Int32Array;
@@ -102,11 +105,14 @@ export class SimulatedJournal implements RunningJournal {
     this.#chance = new SeededRandom(seed, `journal ${number}`);
     this.#disk = disk;
     this.#isAlive = isAlive;
-    const found = recoverJournal(disk);
+    const found = recoverForStart(disk);
     const { mesh, live, read, epoch } = found;
     this.#recovered = found;
     const dateMs = time.currentMs + time.wallOffsetMs();
-    this.cut = live.isEmpty ? undefined : cutOfJournal(found, predictor, dateMs);
+    const resumed = live.isEmpty ? undefined : resumedCut(found, predictor, dateMs);
+    this.cut = resumed?.cut;
+    this.backlog = resumed?.backlog ?? [];
+    this.#end = continueJournal(disk, found);
     this.events = eventsOfJournal(found, dateMs);
     const [id, run] = [mesh?.id ?? number * RUNS, (mesh?.run ?? 0) + 1];
     this.#mesh = {
@@ -142,7 +148,6 @@ export class SimulatedJournal implements RunningJournal {
 
   /** Starts the writer. `inside` runs its notifications in main's event loop. */
   begin({ plan, view }: Dispatcher, inside: (act: () => void) => void): void {
-    const { read, live } = this.#recovered;
     const { run, epoch } = this.#mesh;
     const { control } = plan.memory;
     const { from } = this.#options;
@@ -168,10 +173,7 @@ export class SimulatedJournal implements RunningJournal {
       },
       {
         run,
-        segments: read.segments.map(({ number, bytes }) => ({ number, bytes })),
-        sequence: read.sequence,
-        ordinal: read.ordinal,
-        live: live.map(({ ordinal }) => ordinal),
+        ...this.#end,
         inherited,
       },
     );
