@@ -302,8 +302,8 @@ export interface FreezeGate {
 
 /** Hands the journal a worker's marked tells and events, together with its states. Implemented by `WorkerFlush`. */
 export interface FlushHooks {
-  /** True while the last flush waits for space in the journal's ring. Stored agents take no turns meanwhile. */
-  readonly isIncomplete: boolean;
+  /** True while stored agents take no turns: the last flush is incomplete, or the writer waits for that of another worker. */
+  readonly holdsTurns: boolean;
   /** Makes the open cycle end with a flush. */
   request(): void;
   /** Notes that an agent may know something that is not on disk before the next flush is. */
@@ -324,6 +324,8 @@ export interface FlushHooks {
 
 /** Notes the turns of recovered messages, so that one which ends the process is found. Implemented by `AttemptFile`. */
 export interface AttemptHooks {
+  /** Whether the message in `slot` has to wait for earlier turns to reach the disk. If so, the agent is requeued later. */
+  delays(agent: number, slot: number): boolean;
   /** Call before the handler of the message in `slot`. */
   begin(agent: number, slot: number): void;
   /** Call when the agent's turn has ended, or has stored some progress. */

@@ -182,6 +182,29 @@ export function writeState(
   copyBytes(custody, slot + SLOT_FRAME, to, word + ENTRY_DATA, bytes);
 }
 
+/**
+ * Fills the entry at `word`, whose header is written, with its items from place `from` of `list`. With a `stride` of 2 they are
+ * messages (origin, sequence), and with 3 outcomes (operation, agent, outcome).
+ */
+export function fillItems(
+  { words, doubles }: EntryMemory,
+  word: number,
+  list: readonly number[],
+  from: number,
+  stride: number,
+): void {
+  const end = from + stride * words[word + ENTRY_SUBJECT];
+  for (let next = from, at = word + ENTRY_DATA; next < end; at += 4, next += stride) {
+    doubles[at >>> 1] = list[next];
+    if (stride === 2) {
+      doubles[(at >>> 1) + 1] = list[next + 1];
+    } else {
+      words[at + 2] = list[next + 1];
+      words[at + 3] = list[next + 2];
+    }
+  }
+}
+
 /** Writes a FLUSH entry at `word`, for the worker's `cycle`. */
 export function writeFlush(
   { words, doubles }: EntryMemory,

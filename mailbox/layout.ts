@@ -262,6 +262,8 @@ export const JOURNAL_DRAIN_REQUESTED = 3;
 export const JOURNAL_HELD_F64 = 2;
 /** How often an operation that is not journaled has met a change that the disk lacked, modulo 2^32. */
 export const JOURNAL_SHOWN = 6;
+/** See `storage/journal/trial-lock.ts`. */
+export const JOURNAL_TRIAL_UNTIL = 7;
 /** A {@link JournalState}. */
 export const JOURNAL_STATE = 32;
 /** While FAILING: the system error number, positive. */
@@ -276,6 +278,8 @@ export const JOURNAL_UNSAVED = 36;
 export const JOURNAL_RETRY_LOCK = 37;
 /** The latest value of {@link JOURNAL_COMPACTIONS_ASKED} for which the writer has rewritten the whole journal. */
 export const JOURNAL_COMPACTIONS_DONE = 38;
+/** See `storage/journal/flush-barrier.ts`. */
+export const JOURNAL_BARRIER = 39;
 /** The usual time of the last syncs, ms. */
 export const JOURNAL_SYNC_MS_F64 = 20;
 /** When the running sync began, ms of the mesh clock; 0 if none is running. */

@@ -65,6 +65,7 @@ import { ShapeTable, shapesBytes } from "../../mailbox/values/shapes.ts";
 import { scratchFile } from "../../platform/files/scratch-file.ts";
 import type { TrustPlan } from "../../trust/lanes/trust-plan.ts";
 import { ChildNames, childNamesBytes } from "./child-names.ts";
+import type { AttemptPlan } from "./journal-attempts.ts";
 import { LastErrors, lastErrorsBytes } from "./last-errors.ts";
 import { NameTable } from "./name-table.ts";
 import { RoleTable, roleTableBytes } from "./role-table.ts";
@@ -82,8 +83,8 @@ export interface JournalPlan {
   readonly restoredMessages?: number;
   /** Interval at which changed states that nothing waits for are passed to the writer, ms. */
   readonly checkpointMs: number;
-  /** The descriptor of `attempt-file.ts`; only after a crash. */
-  readonly attemptFile?: number | undefined;
+  /** See `storage/journal/attempt-notes.ts`; only after a crash. */
+  readonly attemptFile?: AttemptPlan | undefined;
   /** By worker: the descriptor of its overflow file. A simulated journal has none. */
   readonly overflowFiles?: readonly number[];
   readonly memory: SharedArrayBuffer;

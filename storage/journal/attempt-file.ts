@@ -1,78 +1,178 @@
-/**
- * Finds the durable message that ends the process. After a crash, a worker notes each recovered message before its turn, and
- * clears the note afterwards. The file is never synced: a message can end the process, but not the system's cache.
- *
- *   byte 24 · row      8          16
- *        ├ origin ─────┼ sequence ┼ deaths ┤      f64 each; all 0 while the row has no such turn
- */
-
-import { constants, openSync, readFileSync, rmSync, writeSync } from "node:fs";
-import { join } from "node:path";
-import type { AttemptHooks } from "../../actors/hooks.ts";
+import type { AttemptHooks, JournalHooks } from "../../actors/hooks.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import type { CutMessage } from "../../api/mesh/cut.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
+import type { AttemptNote, AttemptPlan } from "../../actors/thread/journal-attempts.ts";
+import { journalControl } from "../../actors/thread/journal-memory.ts";
+import type { JournalPlan } from "../../actors/thread/memory.ts";
+import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { FrameFlag } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { runOf } from "../../mailbox/journal-entry.ts";
 import { SLOT_DEATHS, SLOT_FRAME } from "../../mailbox/layout.ts";
+import { keyOfAttempt, NO_NOTE, writeNotes } from "./attempt-notes.ts";
+import { TrialLock } from "./trial-lock.ts";
 
-const FILE = "attempts";
-const FIELDS = 3;
+/** By a message's late deaths: it waits while this many noted turns of its worker have ended and are not on disk. */
+const MAX_UNWRITTEN = [1024, 32, 1] as const;
+/** From this many late deaths on, a message's turn is a trial. */
+const TRIAL_DEATHS = MAX_UNWRITTEN.length - 1;
+/** Failed trials that make a message poison, at least. One may be due to an earlier turn, whose tell was handled late. */
+const MIN_TRIALS = 2;
+/** Other recovered messages wait at most this long for a trial's turn, and then for its write, ms. */
+const MAX_TRIAL_TURN_MS = 1_000;
+const MAX_TRIAL_WRITE_MS = 10_000;
+/** Between two checks whether delayed agents may continue, ms. */
+const CHECK_MS = 1;
+const NO_AGENT = -1;
+
+/** The note of an open turn, and its place in the file. */
+interface OpenAttempt {
+  readonly place: number;
+  /** Without this attempt. */
+  readonly note: AttemptNote;
+}
 
 /**
- * For a start after a crash: adds to the recovered `messages` the deaths that were counted against them, and returns the
- * descriptor of the file. Throws if the file cannot be opened.
+ * A worker's side of the file in `attempt-notes.ts`.
+ *
+ * A death undoes all turns that are not on disk, and any of them may have sent the tell that caused it. So each such *late*
+ * death narrows the search: fewer of those turns share a write, and in the end each is a *trial*, during which no other recovered
+ * message begins a turn on any worker. Only trials make a message poison that way.
  */
-export function openAttemptFile(dataDir: string, messages: readonly CutMessage[]): number {
-  const descriptor = openSync(join(dataDir, FILE), constants.O_RDWR | constants.O_CREAT, 0o600);
-  const bytes = new Uint8Array(readFileSync(descriptor));
-  const notes = new Float64Array(bytes.buffer, 0, Math.floor(bytes.length / 8));
-  const deaths = new Map<string, number>();
-  for (let at = 0; at + FIELDS <= notes.length; at += FIELDS)
-    if (notes[at] !== 0) deaths.set(`${notes[at]} ${notes[at + 1]}`, notes[at + 2]);
-  for (const message of deaths.size > 0 ? messages : [])
-    Object.assign(message, { deaths: deaths.get(`${message.origin} ${message.sequence}`) ?? 0 });
-  return descriptor;
-}
-
-/** For any other start. */
-export function removeAttemptFile(dataDir: string): void {
-  rmSync(join(dataDir, FILE), { force: true });
-}
-
-/** A worker's side of the file. */
 export class AttemptFile implements AttemptHooks {
   readonly #thread: ThreadContext;
+  readonly #journal: Pick<JournalHooks, "onDisk">;
   readonly #descriptor: number;
   readonly #run: number;
-  /** The rows that have a note. */
-  readonly #open = new Set<number>();
+  readonly #lock: TrialLock;
+  /** By message: its note from earlier runs, until its turn begins. */
+  readonly #earlier = new Map<string, OpenAttempt>();
+  /** By row. */
+  readonly #open = new Map<number, OpenAttempt>();
+  /** The workers take the places after the earlier notes in turn. */
+  readonly #firstPlace: number;
+  #nextPlace: number;
+  readonly #freePlaces: number[] = [];
+  /** Noted turns that have ended and are not on disk. */
+  #unwritten = 0;
+  /** The agent that has the lock, and whose trial has yet to begin. */
+  #claimant = NO_AGENT;
+  readonly #delayed = new Set<number>();
+  readonly #onCheck: TimerTarget = { onTimer: () => this.#resume() };
 
-  constructor(thread: ThreadContext, descriptor: number, run: number) {
+  /** `plan` must have an attempt file. */
+  constructor(thread: ThreadContext, journal: Pick<JournalHooks, "onDisk">, plan: JournalPlan) {
+    const { descriptor, notes } = plan.attemptFile as AttemptPlan;
     this.#thread = thread;
+    this.#journal = journal;
     this.#descriptor = descriptor;
-    this.#run = run;
+    this.#run = plan.run;
+    this.#lock = new TrialLock(journalControl(plan));
+    for (const [place, note] of notes.entries())
+      this.#earlier.set(keyOfAttempt(note.origin, note.sequence), { place, note });
+    this.#firstPlace = notes.length;
+    this.#nextPlace = notes.length + thread.view.thread;
+  }
+
+  delays(agent: number, slot: number): boolean {
+    if (!this.#isRecovered(slot) || this.#mayBegin(agent, slot)) return false;
+    if (this.#delayed.size === 0) this.#checkLater();
+    this.#delayed.add(agent);
+    return true;
   }
 
   begin(agent: number, slot: number): void {
+    if (!this.#isRecovered(slot)) return;
+    // A restart of the agent may have cut off its last turn.
+    this.end(agent);
     const { words, doubles } = this.#thread.view.custody;
-    const at = slot + SLOT_FRAME;
-    const origin = Frame.operation(doubles, at);
-    if (!Frame.has(words, at, FrameFlag.DURABLE) || runOf(origin) === this.#run) return;
-    this.#open.add(agent);
-    this.#write(agent, [origin, Frame.sequence(doubles, at), words[slot + SLOT_DEATHS] + 1]);
+    const origin = Frame.operation(doubles, slot + SLOT_FRAME);
+    const sequence = Frame.sequence(doubles, slot + SLOT_FRAME);
+    const earlier = this.#earlierOf(slot);
+    if (earlier !== undefined) this.#earlier.delete(keyOfAttempt(origin, sequence));
+    if (agent === this.#claimant) this.#claimant = NO_AGENT;
+    const lateDeaths = earlier?.note.lateDeaths ?? 0;
+    if (lateDeaths >= TRIAL_DEATHS) this.#lock.hold(this.#thread.nowMs + MAX_TRIAL_TURN_MS);
+    const note = { origin, sequence, deaths: words[slot + SLOT_DEATHS], lateDeaths };
+    const place = earlier?.place ?? this.#takePlace();
+    this.#open.set(agent, { place, note });
+    writeNotes(this.#descriptor, place, [{ ...note, deaths: note.deaths + 1 }]);
   }
 
   end(agent: number): void {
-    if (this.#open.size > 0 && this.#open.delete(agent)) this.#write(agent, [0, 0, 0]);
+    const open = this.#open.size > 0 ? this.#open.get(agent) : undefined;
+    if (open === undefined) return;
+    this.#open.delete(agent);
+    const { place, note } = open;
+    const { plan, nowMs } = this.#thread;
+    const isTrial = note.lateDeaths >= TRIAL_DEATHS;
+    if (isTrial) this.#lock.hold(nowMs + MAX_TRIAL_WRITE_MS);
+    const lateDeaths = note.lateDeaths + 1;
+    const isPoison = lateDeaths >= Math.max(plan.maxDeliveries, TRIAL_DEATHS + MIN_TRIALS);
+    const deaths = isPoison ? Math.max(plan.maxDeliveries, note.deaths + 1) : note.deaths;
+    writeNotes(this.#descriptor, place, [{ ...note, deaths, lateDeaths }]);
+    this.#unwritten++;
+    this.#journal.onDisk(() => {
+      writeNotes(this.#descriptor, place, [NO_NOTE]);
+      if (place >= this.#firstPlace) this.#freePlaces.push(place);
+      this.#unwritten--;
+      if (isTrial) this.#lock.release();
+    });
   }
 
-  /** A full disk must not keep the message from its turn, and the journal reports it. */
-  #write(agent: number, note: readonly number[]): void {
-    const bytes = Float64Array.from(note);
-    attempt(() =>
-      writeSync(this.#descriptor, bytes, 0, bytes.byteLength, agent * bytes.byteLength),
+  #isRecovered(slot: number): boolean {
+    const { words, doubles } = this.#thread.view.custody;
+    const at = slot + SLOT_FRAME;
+    return (
+      Frame.has(words, at, FrameFlag.DURABLE) && runOf(Frame.operation(doubles, at)) !== this.#run
     );
+  }
+
+  #earlierOf(slot: number): OpenAttempt | undefined {
+    if (this.#earlier.size === 0) return undefined;
+    const { doubles } = this.#thread.view.custody;
+    const at = slot + SLOT_FRAME;
+    return this.#earlier.get(
+      keyOfAttempt(Frame.operation(doubles, at), Frame.sequence(doubles, at)),
+    );
+  }
+
+  #mayBegin(agent: number, slot: number): boolean {
+    const { nowMs } = this.#thread;
+    const stage = Math.min(this.#earlierOf(slot)?.note.lateDeaths ?? 0, TRIAL_DEATHS);
+    if (agent !== this.#claimant) {
+      if (this.#lock.isTaken(nowMs)) return false;
+      if (stage === TRIAL_DEATHS) {
+        // Before the wait for the disk, which other messages would otherwise prolong.
+        if (!this.#lock.hold(nowMs + MAX_TRIAL_TURN_MS)) return false;
+        this.#claimant = agent;
+      }
+    }
+    return this.#unwritten < MAX_UNWRITTEN[stage];
+  }
+
+  #takePlace(): number {
+    const free = this.#freePlaces.pop();
+    if (free !== undefined) return free;
+    const place = this.#nextPlace;
+    this.#nextPlace += this.#thread.plan.threads;
+    return place;
+  }
+
+  /** Requeues the agents that have waited longest, and no more than can begin a turn. */
+  #resume(): void {
+    const { runQueue, nowMs } = this.#thread;
+    if (this.#delayed.delete(this.#claimant)) runQueue.push(this.#claimant);
+    let left = this.#lock.isTaken(nowMs) ? 0 : MAX_UNWRITTEN[0] - this.#unwritten;
+    for (const agent of this.#delayed) {
+      if (left-- <= 0) break;
+      this.#delayed.delete(agent);
+      runQueue.push(agent);
+    }
+    if (this.#delayed.size > 0) this.#checkLater();
+  }
+
+  #checkLater(): void {
+    const { wheel, nowMs } = this.#thread;
+    wheel.schedule(nowMs + CHECK_MS, this.#onCheck, 0);
   }
 }

@@ -29,7 +29,7 @@ export class DrainedEntries {
   readonly #states = new Map<number, number>();
   /** By origin and sequence: the word of a marked tell's entry. */
   readonly #tells = new Map<number, SequenceMap<number>>();
-  /** The workers whose last flush is incomplete. */
+  /** The workers whose last flush is incomplete, in the order in which those began. */
   readonly #incomplete = new Set<number>();
   /** By worker: the cycle of its last complete flush. */
   readonly flushedCycles: number[] = [];
@@ -42,6 +42,11 @@ export class DrainedEntries {
   /** Whether the entries may be written: others' entries may depend on the rest of an incomplete flush. */
   get isConsistent(): boolean {
     return this.#incomplete.size === 0;
+  }
+
+  /** The worker whose flush has been incomplete for longest, if any. */
+  get slowestWorker(): number | undefined {
+    return this.isConsistent ? undefined : this.#incomplete.values().next().value;
   }
 
   /** Copies the entries of the workers' rings up to `tails`. Both lists are by thread. */

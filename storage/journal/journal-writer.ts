@@ -26,6 +26,7 @@ import {
 import type { Ring } from "../../mailbox/ring.ts";
 import { BatchBuilder } from "./batch-builder.ts";
 import { DrainedEntries } from "./drained-entries.ts";
+import { FlushBarrier } from "./flush-barrier.ts";
 import { type CompactorPorts, JournalCompactor } from "./journal-compactor.ts";
 import type { JournalExtent } from "./journal-extent.ts";
 import type { JournalFile } from "./journal-files.ts";
@@ -85,13 +86,14 @@ export interface JournalWriterPorts extends CompactorPorts {
  *
  * Each batch is a consistent cut. An effect is always submitted after its cause. The rings are polled until none
  * changes between two passes, so every entry before that moment has its causes in this batch or an earlier one. No batch is
- * written while a worker's flush is incomplete.
+ * written while a worker's flush is incomplete: see `flush-barrier.ts`.
  */
 export class JournalWriter {
   readonly #ports: JournalWriterPorts;
   readonly #start: JournalStart;
   readonly #index: JournalIndex;
   readonly #compactor: JournalCompactor;
+  readonly #barrier: FlushBarrier;
   readonly #draft = new BatchBuilder();
   readonly #drained = new DrainedEntries();
   /** Kept until they are on disk. */
@@ -127,6 +129,7 @@ export class JournalWriter {
     this.#controlDoubles = journalDoubles(ports.control);
     this.#index = new JournalIndex(start.live, start.segments);
     this.#compactor = new JournalCompactor(ports, this.#index);
+    this.#barrier = new FlushBarrier(ports.control);
     this.#inherited = start.inherited ?? [];
     const last = start.segments.at(-1);
     this.#number = last?.number ?? 0;
@@ -156,8 +159,12 @@ export class JournalWriter {
    * so does the deletion of a segment without live entries.
    */
   get isDue(): boolean {
-    if (!this.#drained.isConsistent) return false;
+    return this.#drained.isConsistent && this.#isWanted;
+  }
+
+  get #isWanted(): boolean {
     return (
+      this.#barrier.isRaised ||
       Atomics.load(this.#ports.control, JOURNAL_REQUESTED) === 1 ||
       this.#drained.bytes > MAX_UNWRITTEN_BYTES ||
       this.#inherited.length > 0 ||
@@ -179,7 +186,11 @@ export class JournalWriter {
     Atomics.store(control, JOURNAL_DRAIN_REQUESTED, 0);
     if (this.#isFailing && drained.isConsistent && drained.bytes > MAX_FAILING_BYTES) return;
     this.#findTails();
+    const slowest = drained.slowestWorker;
+    const hasAdvanced = slowest === undefined || this.#tails[slowest] !== rings[slowest].head;
     drained.take(rings, this.#tails);
+    if (!drained.isConsistent && (this.#barrier.isRaised ? hasAdvanced : this.#isWanted))
+      this.#barrier.raise();
     for (let i = 1; i < rings.length; i++)
       if (this.#releaseRing(i) && rings[i].isWaitedFor()) wake(i);
   }
@@ -228,9 +239,10 @@ export class JournalWriter {
     if (hasUpdates) this.drain();
     if (!this.#drained.isConsistent) {
       // The worker requests a drain when it has completed its flush.
-      Atomics.store(this.#ports.control, JOURNAL_REQUESTED, 1);
+      if (!this.#barrier.isRaised) this.#barrier.raise();
       return false;
     }
+    if (this.#barrier.lower()) this.#wakeWaiting();
     if (this.#isFailing && !tryRetryLock(this.#ports.control, RetryLock.WRITER)) return false;
     try {
       this.#openSegment();
@@ -532,6 +544,10 @@ export class JournalWriter {
     this.#reclaim();
     this.#publishState(JournalState.FAILING, (error as NodeJS.ErrnoException).errno ?? -5);
     releaseRetryLock(this.#ports.control, RetryLock.WRITER);
+    this.#wakeWaiting();
+  }
+
+  #wakeWaiting(): void {
     for (const [thread, ring] of this.#ports.rings.entries())
       if (ring.isWaitedFor()) this.#ports.wake(thread);
   }

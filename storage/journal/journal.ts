@@ -55,7 +55,7 @@ import { onThreadMessage } from "../../platform/thread-messages.ts";
 import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
 import { topologyFrom } from "../freeze/cut-topology.ts";
 import { endLoadingRestore } from "../pending-restore.ts";
-import { openAttemptFile, removeAttemptFile } from "./attempt-file.ts";
+import { openAttemptFile, removeAttemptFile, withDeaths } from "./attempt-notes.ts";
 import { JournalAlarm } from "./journal-alarm.ts";
 import { resumedCut } from "./journal-cut.ts";
 import { ExtentFile } from "./journal-extent.ts";
@@ -148,7 +148,7 @@ export class MeshJournal implements Journal {
   readonly tail: JournalTail | undefined;
   /** The recovered state to resume from; undefined when there is none, and once the mesh has started. */
   cut: Cut | undefined;
-  /** The messages that belong to `cut`. They can be read until {@link begin}. */
+  /** The messages that belong to `cut`. They can be read once, before {@link begin}. */
   backlog: Iterable<CutMessage> = [];
   /** The recovered events whose listeners may not have run, until main has taken them. */
   readonly events: StoredEvent[];
@@ -166,7 +166,7 @@ export class MeshJournal implements Journal {
   readonly #lock: FolderLock;
   readonly #overflowFiles: number[] = [];
   /** Undefined unless the last run has crashed with unfinished messages. */
-  #attemptFile: number | undefined;
+  #attemptFile: JournalPlan["attemptFile"];
   readonly #control: Int32Array;
   readonly #mesh: JournalMesh;
   readonly #threads: number;
@@ -227,10 +227,10 @@ export class MeshJournal implements Journal {
       const dateMs = toDateMs(systemClock, nowMs);
       const resumed = live.isEmpty ? undefined : resumedCut(recovered, settings.predictor, dateMs);
       this.cut = resumed?.cut;
-      this.backlog = resumed?.backlog ?? [];
       this.events = eventsOfJournal(recovered, dateMs);
       if (recovered.stopped || live.messageCount === 0) removeAttemptFile(dataDir);
-      else this.#attemptFile = openAttemptFile(dataDir, []);
+      else this.#attemptFile = openAttemptFile(dataDir, live);
+      this.backlog = withDeaths(resumed?.backlog ?? [], this.#attemptFile?.notes ?? []);
       this.#end = continueJournal(files, recovered);
       this.#restored = {
         agents: this.cut?.snapshots.length ?? 0,
@@ -471,7 +471,7 @@ export class MeshJournal implements Journal {
 
   #release(): void {
     for (const descriptor of this.#overflowFiles.splice(0)) closeSync(descriptor);
-    if (this.#attemptFile !== undefined) closeSync(this.#attemptFile);
+    if (this.#attemptFile !== undefined) closeSync(this.#attemptFile.descriptor);
     this.#attemptFile = undefined;
     this.#lock.release();
   }

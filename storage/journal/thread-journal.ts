@@ -33,6 +33,7 @@ import {
   ENTRY_ITEM_BYTES,
   EntryKind,
   entryRoom,
+  fillItems,
   HANDED_OVER,
   type MessageName,
   OF_MARKED,
@@ -202,12 +203,12 @@ export class ThreadJournal implements JournalHooks {
             thread,
             checkpoints,
             ring: this.#ring,
+            control: this.#control,
             origin: this.origin,
             fits: (bytes) => this.#freeCells() >= this.#spareCells + 2 * cellsOf(bytes),
             armCheckpoint: () => this.#schedule.arm(),
           });
-    if (plan.attemptFile !== undefined)
-      this.attempts = new AttemptFile(thread, plan.attemptFile, plan.run);
+    if (plan.attemptFile !== undefined) this.attempts = new AttemptFile(thread, this, plan);
     this.#isRestored = plan.restored;
     this.#spareCells = 2 * cellsOf(ENTRY_BYTES + thread.plan.maxPayloadBytes);
     this.#headSeen = this.#ring.head;
@@ -234,7 +235,7 @@ export class ThreadJournal implements JournalHooks {
     return this.#fits(this.#spareCells);
   }
 
-  /** Requeues an agent once the ring has space. */
+  /** Requeues an agent once the ring has space, and no flush holds its turns. */
   hold(agent: number): void {
     this.#held.add(agent);
     this.#waitForRoom();
@@ -620,6 +621,7 @@ export class ThreadJournal implements JournalHooks {
 
   /** Checks the writer's progress; true if that settled any waiter. */
   poll(): boolean {
+    if (this.flush?.pollBarrier() === true) this.#isFresh = true;
     if (this.#isLockedOut && isRetryLockFree(this.#control)) this.#isFresh = true;
     const state = Atomics.load(this.#control, JOURNAL_STATE);
     const { head, synced } = this.#ring;
@@ -681,7 +683,7 @@ export class ThreadJournal implements JournalHooks {
   #resumeWaiting(): number {
     const count = this.#held.size + this.#ending.length;
     if (count === 0 || !this.hasRoom) return 0;
-    for (const agent of this.#wasIncomplete ? [] : this.#held) {
+    for (const agent of this.flush?.holdsTurns === true ? [] : this.#held) {
       this.#thread.runQueue.push(agent);
       this.#held.delete(agent);
     }
@@ -709,6 +711,7 @@ export class ThreadJournal implements JournalHooks {
     this.#ring.wantRoom();
     return (
       this.#isFresh ||
+      this.flush?.barrier.hasFallen === true ||
       (this.#isLockedOut && isRetryLockFree(this.#control)) ||
       this.#ring.head !== this.#headSeen ||
       this.#ring.synced !== this.#syncedSeen ||
@@ -783,7 +786,6 @@ export class ThreadJournal implements JournalHooks {
   /** Writes a list of items; with `mayWait`, those that do not fit stay in the list. */
   #writeItems(kind: number, list: number[], stride: number, mayWait: boolean, detail = 0): void {
     if (list.length === 0) return;
-    const { words, doubles } = this.#ring;
     let next = 0;
     let most = ITEMS_AN_ENTRY;
     while (next < list.length) {
@@ -793,7 +795,7 @@ export class ThreadJournal implements JournalHooks {
       const isDurable = kind !== EntryKind.OUTCOMES && list !== this.#heard;
       // Outcomes take what is left, apart from the cells that end a flush.
       const isTooLong = !isDurable && this.#ring.freeCells < 2 * cellsOf(length) + FLUSH_CELLS;
-      let word = isTooLong ? FULL : isDurable ? this.#claim(length) : this.#ring.tryClaim(length);
+      const word = isTooLong ? FULL : isDurable ? this.#claim(length) : this.#ring.tryClaim(length);
       if (word === FULL) {
         if (mayWait) break;
         if (kind === EntryKind.OUTCOMES) {
@@ -805,17 +807,9 @@ export class ThreadJournal implements JournalHooks {
           `no room in the journal's ring: items=${count} free=${this.#ring.freeCells}`,
         );
       }
-      writeEntry(words, word, length, kind, count, detail);
-      word += ENTRY_DATA;
-      for (let i = 0; i < count; i++, word += 4, next += stride) {
-        doubles[word >>> 1] = list[next];
-        if (stride === 2) {
-          doubles[(word >>> 1) + 1] = list[next + 1];
-        } else {
-          words[word + 2] = list[next + 1];
-          words[word + 3] = list[next + 2];
-        }
-      }
+      writeEntry(this.#ring.words, word, length, kind, count, detail);
+      fillItems(this.#ring, word, list, next, stride);
+      next += count * stride;
     }
     list.splice(0, next);
   }

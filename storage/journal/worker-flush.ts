@@ -27,6 +27,7 @@ import {
 import { FOR_JOURNAL, isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
 import { type FrameMemory, FULL, type Ring } from "../../mailbox/ring.ts";
 import { EntryQueue } from "./entry-queue.ts";
+import { BarrierWatch } from "./flush-barrier.ts";
 
 const SLOT_SHIFT = Math.log2(CUSTODY_MIN_SLOT_BYTES / 4);
 
@@ -49,6 +50,8 @@ export interface WorkerFlushParts {
   readonly thread: ThreadContext;
   readonly checkpoints: Checkpoints;
   readonly ring: Ring;
+  /** The writer's shared status words. */
+  readonly control: Int32Array;
   /** The origin of this worker's messages in the journal. */
   readonly origin: number;
   /** Whether an entry of this length leaves the ring's reserve to the turns that are ending. */
@@ -63,12 +66,15 @@ export interface WorkerFlushParts {
  * A tell that is handled between two flushes costs the journal nothing.
  *
  * A flush that does not fit continues in later cycles. Meanwhile the writer drains the rings but writes nothing, and stored
- * agents take no turns.
+ * agents take no turns. Once a write is due, that applies on all workers: see `flush-barrier.ts`.
  *
  * A marked tell's `operation` is its origin once the journal has it, and 0 before.
  */
 export class WorkerFlush implements FlushHooks {
+  holdsTurns = false;
+  /** True while the last flush waits for space in the ring. */
   isIncomplete = false;
+  readonly barrier: BarrierWatch;
   readonly #parts: WorkerFlushParts;
   readonly #thread: ThreadContext;
   readonly #ring: Ring;
@@ -98,6 +104,7 @@ export class WorkerFlush implements FlushHooks {
     this.#parts = parts;
     this.#thread = thread;
     this.#ring = ring;
+    this.barrier = new BarrierWatch(thread, parts.control);
     this.#queue = new EntryQueue(thread, ring, fits);
     this.#entryFlags = FrameFlag.DURABLE | (thread.plan.hasNodes ? FrameFlag.PROVISIONAL : 0);
     this.#isListed = new Uint8Array((custody.words.length >> SLOT_SHIFT) + 1);
@@ -108,6 +115,14 @@ export class WorkerFlush implements FlushHooks {
   /** True while something waits for a flush. */
   get hasChanges(): boolean {
     return this.#hasChanges;
+  }
+
+  /** Call it before a cycle's turns. True if stored agents have had to wait, and no longer do. */
+  pollBarrier(): boolean {
+    const didHold = this.holdsTurns;
+    this.barrier.poll();
+    this.holdsTurns = this.isIncomplete || this.barrier.isBlocking;
+    return didHold && !this.holdsTurns;
   }
 
   #noteChange(): void {
@@ -242,6 +257,7 @@ export class WorkerFlush implements FlushHooks {
       writeFlush(ring, word, isComplete, cycle);
     }
     this.isIncomplete = !isComplete;
+    this.holdsTurns = !isComplete || this.barrier.isBlocking;
     this.#hasChanges = !isComplete;
     return true;
   }
