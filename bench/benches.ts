@@ -16,6 +16,7 @@ import { hang } from "./faults/hang.ts";
 import { restart } from "./faults/restart.ts";
 import { workerKill } from "./faults/worker-kill.ts";
 import type { Bench } from "./harness/harness.ts";
+import { JOURNAL } from "./journal/index.ts";
 import { transfers } from "./load/transfers.ts";
 import { flood } from "./messages/flood.ts";
 import { overload } from "./messages/overload.ts";
@@ -76,6 +77,7 @@ export const BENCHES: readonly Bench[] = [
   flood,
   overload,
   freeze,
+  ...JOURNAL,
   arrival,
   idle,
   timerHeartbeats,
