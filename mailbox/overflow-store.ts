@@ -320,16 +320,34 @@ export class OverflowStore {
   survey(committedCycle: number, inCustody: SurvivingMessages): SurvivingMessages {
     this.#viewIndex();
     if (this.#words.length === 0) return inCustody;
-    const messages = [...inCustody.messages];
-    const outgoing = [...inCustody.outgoing];
-    const ranks = new Set([...messages, ...outgoing].map((slot) => this.rankOf(slot)));
-    for (let ref = FIRST_REF; wordOf(ref) < this.#words.length; ref--) {
-      const state = survivingState(this.#doubles[stampOf(ref)], committedCycle);
-      if (state === SlotState.FREE || ranks.has(this.rankOf(ref))) continue;
-      (state === SlotState.QUEUED ? messages : outgoing).push(ref);
-    }
+    const ranks = new Set(
+      [...inCustody.messages, ...inCustody.outgoing].map((slot) => this.rankOf(slot)),
+    );
+    const listOf = (slots: readonly MessageEntry[], state: number): MessageEntry[] => {
+      const isListed = (ref: number): boolean =>
+        survivingState(this.#doubles[stampOf(ref)], committedCycle) === state &&
+        !ranks.has(this.rankOf(ref));
+      // Counted first, and sorted only if necessary: either would copy a long backlog several times.
+      let count = slots.length;
+      for (let ref = FIRST_REF; wordOf(ref) < this.#words.length; ref--) if (isListed(ref)) count++;
+      const list = new Array<MessageEntry>(count);
+      let length = 0;
+      let nextSlot = 0;
+      for (let ref = FIRST_REF; wordOf(ref) < this.#words.length; ref--) {
+        if (!isListed(ref)) continue;
+        while (nextSlot < slots.length && byRank(slots[nextSlot], ref) < 0)
+          list[length++] = slots[nextSlot++];
+        list[length++] = ref;
+      }
+      while (nextSlot < slots.length) list[length++] = slots[nextSlot++];
+      const isSorted = list.every((entry, at) => at === 0 || byRank(list[at - 1], entry) <= 0);
+      return isSorted ? list : list.sort(byRank);
+    };
     const byRank = (a: number, b: number): number => this.rankOf(a) - this.rankOf(b);
-    return { messages: messages.sort(byRank), outgoing: outgoing.sort(byRank) };
+    return {
+      messages: listOf(inCustody.messages, SlotState.QUEUED),
+      outgoing: listOf(inCustody.outgoing, SlotState.OUTGOING),
+    };
   }
 
   #field(entry: MessageEntry, inRecord: number, inSlot: number): number {

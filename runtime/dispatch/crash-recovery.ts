@@ -54,9 +54,11 @@ export function recoverThread(dispatcher: Dispatcher, death: Death): ThreadRecov
   if (!death.blameless && death.current > 0) dispatcher.turnRunner.unblamed.find(death.current - 1);
   const found = view.custody.recover(committed);
   const { messages, outgoing } = view.overflow.recover(committed, found);
-  const uncommitted = messages.filter(
-    (entry) => view.overflow.rankOf(entry) >= counters.counts[Count.NEXT_RANK],
+  const lastCommitted = messages.findLastIndex(
+    (entry) => view.overflow.rankOf(entry) < counters.counts[Count.NEXT_RANK],
   );
+  // At a start that is a whole backlog, which is not worth a copy.
+  const uncommitted = lastCommitted < 0 ? messages : messages.slice(lastCommitted + 1);
   takeOverLanes(dispatcher, uncommitted);
   counters.counts[Count.ACCEPTED] += uncommitted.length;
   counters.counts[Count.IN_FLIGHT] = messages.length;
@@ -129,17 +131,17 @@ function resetRows(dispatcher: Dispatcher): void {
  */
 function takeOverLanes(dispatcher: Dispatcher, uncommitted: readonly MessageEntry[]): void {
   const { custody, overflow, lanes } = dispatcher.view;
-  const origins = uncommitted.map((entry) => {
+  const reached = new Map(lanes.incoming.map(({ id, ring }) => [id, ring.accepted]));
+  for (const entry of uncommitted) {
     const { words } = isOverflowed(entry) ? overflow.read(entry) : custody;
     const slot = isOverflowed(entry) ? 0 : entry;
-    return { id: words[slot + SLOT_LANE], position: words[slot + SLOT_POSITION] };
-  });
-  for (const [index, lane] of lanes.incoming.entries()) {
-    let accepted = lane.ring.accepted;
-    for (const { id, position } of origins)
-      if (id === lane.id && ((position - accepted) | 0) > 0) accepted = position;
-    dispatcher.resumeLane(index, accepted);
+    const id = words[slot + SLOT_LANE];
+    const position = words[slot + SLOT_POSITION];
+    const accepted = reached.get(id) ?? position;
+    if (((position - accepted) | 0) > 0) reached.set(id, position);
   }
+  for (const [index, { id }] of lanes.incoming.entries())
+    dispatcher.resumeLane(index, reached.get(id) as number);
 }
 
 /**

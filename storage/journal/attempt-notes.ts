@@ -12,7 +12,7 @@ import { join } from "node:path";
 import type { AttemptNote, AttemptPlan } from "../../actors/thread/journal-attempts.ts";
 import type { CutMessage } from "../../api/mesh/cut.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
-import type { LiveEntries } from "./journal-live.ts";
+import type { LiveContents } from "./journal-live.ts";
 
 const FILE = "attempts";
 const FIELDS = 3;
@@ -30,7 +30,7 @@ export function keyOfAttempt(origin: number, sequence: number): string {
 /** For a start after a crash: opens the file, and keeps the notes of unfinished messages. Throws if it cannot be opened. */
 export function openAttemptFile(
   dataDir: string,
-  { messages }: Pick<LiveEntries<unknown>, "messages">,
+  { messages }: Pick<LiveContents<unknown>, "messages">,
 ): AttemptPlan {
   const descriptor = openSync(join(dataDir, FILE), constants.O_RDWR | constants.O_CREAT, 0o600);
   const bytes = new Uint8Array(readFileSync(descriptor));

@@ -28,7 +28,7 @@ export class DrainedEntries {
   /** By agent: the word of its STATE entry. */
   readonly #states = new Map<number, number>();
   /** By origin and sequence: the word of a marked tell's entry. */
-  readonly #tells = new Map<number, SequenceMap<number>>();
+  readonly #tells = new Map<number, SequenceMap>();
   /** The workers whose last flush is incomplete, in the order in which those began. */
   readonly #incomplete = new Set<number>();
   /** By worker: the cycle of its last complete flush. */
@@ -140,6 +140,6 @@ function visitKept(
   });
 }
 
-function newSequenceMap(): SequenceMap<number> {
+function newSequenceMap(): SequenceMap {
   return new SequenceMap();
 }

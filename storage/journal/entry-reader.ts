@@ -53,7 +53,12 @@ export function readerOnDisk(files: Pick<JournalFolder, "part">): EntryReader {
       const at = windows.findIndex((window) => contains(window, place));
       if (at === 0) return windows[0];
       const window = at > 0 ? windows.splice(at, 1)[0] : readWindow(files, place);
-      if (at < 0) keptBytes += window.memory.bytes.length;
+      if (at < 0) {
+        keptBytes += window.memory.bytes.length;
+        // A run is read in one direction. A window that it has left would become garbage only in the old generation.
+        const left = windows.findIndex((each) => touches(each, window));
+        if (left >= 0) keptBytes -= windows.splice(left, 1)[0].memory.bytes.length;
+      }
       while (keptBytes > MAX_KEPT_BYTES && windows.length > 0)
         keptBytes -= (windows.pop() as SegmentWindow).memory.bytes.length;
       windows.unshift(window);
@@ -68,6 +73,11 @@ export function readerOnDisk(files: Pick<JournalFolder, "part">): EntryReader {
 function contains({ segment, offset, memory }: SegmentWindow, place: EntryPlace): boolean {
   const from = place.offset - offset;
   return segment === place.segment && from >= 0 && from + place.length <= memory.bytes.length;
+}
+
+function touches(a: SegmentWindow, b: SegmentWindow): boolean {
+  const end = Math.min(a.offset + a.memory.bytes.length, b.offset + b.memory.bytes.length);
+  return a.segment === b.segment && Math.max(a.offset, b.offset) <= end;
 }
 
 function readWindow(files: Pick<JournalFolder, "part">, place: EntryPlace): SegmentWindow {

@@ -138,7 +138,7 @@ test("the live bytes of each segment are those of its live entries, after any en
         const { segment, length } = index.placeOf(ordinal);
         expected.set(segment, (expected.get(segment) as number) + length);
       };
-      for (const messages of index.live.map(count, count).messages.values()) [...messages];
+      for (const messages of index.live.map(count, count).messages.values()) [...messages.values()];
       expect(new Map(index.segments.map((each) => [each.number, each.liveBytes]))).toEqual(
         expected,
       );

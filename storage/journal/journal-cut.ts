@@ -7,7 +7,7 @@ import type { SentResource } from "../../mailbox/actor-resource.ts";
 import { operationTurnOf } from "../../mailbox/journal-entry.ts";
 import { countsOfHeld } from "../freeze/cut-counts.ts";
 import { withChildRows } from "../freeze/cut-rows.ts";
-import type { LiveEntries } from "./journal-live.ts";
+import type { LiveContents } from "./journal-live.ts";
 import type { JournalMesh, Kept, RecoveredJournal } from "./journal-recovery.ts";
 import { offsetOfOrigin } from "./run-clocks.ts";
 
@@ -79,13 +79,13 @@ export function resumedCut(
 }
 
 /** The unfinished messages in each sending thread's order, older runs first. */
-export function* messagesOf(live: LiveEntries<Kept>): Iterable<CutMessage> {
+export function* messagesOf(live: LiveContents<Kept>): Iterable<CutMessage> {
   for (const [, messages] of [...live.messages].sort(([a], [b]) => a - b))
-    for (const [, { value }] of messages) yield value as CutMessage;
+    for (const { value } of messages.values()) yield value as CutMessage;
 }
 
 /** The dead letters, oldest first. */
-export function deadLettersOf({ letters }: LiveEntries<Kept>): CutDeadLetter[] {
+export function deadLettersOf({ letters }: LiveContents<Kept>): CutDeadLetter[] {
   return [...letters.values()]
     .flatMap((ofOrigin) => [...ofOrigin.values()])
     .map(({ message, mark: { code, atMs } }) =>
@@ -107,7 +107,7 @@ function letterOf(
 }
 
 /** The send records of unfinished turns. */
-function sendsOf({ sends, messages }: LiveEntries<Kept>): SentResource[] {
+function sendsOf({ sends, messages }: LiveContents<Kept>): SentResource[] {
   const found: SentResource[] = [];
   for (const [origin, turns] of sends)
     for (const [sequence, sent] of turns) {

@@ -1,11 +1,11 @@
 import {
   closeSync,
   fdatasyncSync,
+  fstatSync,
   ftruncateSync,
   mkdirSync,
   openSync,
   readdirSync,
-  readFileSync,
   readSync,
   rmSync,
   writeSync,
@@ -32,8 +32,10 @@ export interface JournalFile {
 export interface JournalReader {
   /** Names of the files in the directory. */
   list(): readonly string[];
-  /** All bytes of a file, at the start of a new buffer. */
-  read(name: string): Uint8Array;
+  /** All bytes of a file, at the start of a new buffer, or of `spare` if that suits. */
+  read(name: string, spare?: ArrayBufferLike): Uint8Array;
+  /** See {@link JournalFolder.part}. Files in memory need none. */
+  part?(name: string, offset: number, length: number): Uint8Array | undefined;
 }
 
 /** The file system port of the journal, for one directory. Synchronous, because the writer has a dedicated thread. */
@@ -82,7 +84,7 @@ export function openJournalFiles(directory: string): JournalFolder {
   syncDirectory(dirname(directory));
   return {
     list: () => readdirSync(directory),
-    read: (name) => readWhole(join(directory, name)),
+    read: (name, spare) => readWhole(join(directory, name), spare),
     create: (name) => createFile(join(directory, name)),
     remove: (name) => rmSync(join(directory, name)),
     syncFile: (name) => syncFile(join(directory, name)),
@@ -92,10 +94,20 @@ export function openJournalFiles(directory: string): JournalFolder {
   };
 }
 
-/** Only a small file shares a pool's memory, and has to be copied. */
-function readWhole(path: string): Uint8Array {
-  const bytes = readFileSync(path);
-  return new Uint8Array(bytes.length === bytes.buffer.byteLength ? bytes.buffer : bytes);
+function readWhole(path: string, spare: ArrayBufferLike | undefined): Uint8Array {
+  const file = openSync(path, "r");
+  try {
+    const { size } = fstatSync(file);
+    const fits = spare !== undefined && spare.byteLength >= size;
+    const bytes = new Uint8Array(fits ? spare : new ArrayBuffer(size), 0, size);
+    let length = 0;
+    // A running writer may truncate the file meanwhile.
+    for (let read = -1; read !== 0 && length < size; length += read)
+      read = readSync(file, bytes, length, size - length, length);
+    return bytes.subarray(0, length);
+  } finally {
+    closeSync(file);
+  }
 }
 
 function readPart(path: string, offset: number, length: number): Uint8Array | undefined {

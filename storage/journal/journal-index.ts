@@ -15,7 +15,7 @@ export interface IndexedSegment {
   readonly first: number;
   count: number;
   /** Each entry's offset and padded length, bytes. Empty once the segment is closed and has no live entry. */
-  places: Uint32Array;
+  places: Uint32Array<ArrayBuffer>;
   /** The size of its live entries, bytes. */
   liveBytes: number;
 }
@@ -34,7 +34,7 @@ export function emptySegment(number: number, first: number, bytes: number): Inde
 
 /** The ordinals of a journal's live entries, where each entry is stored, and how much of each segment is live. */
 export class JournalIndex {
-  readonly live: LiveEntries<number>;
+  readonly live: LiveEntries;
   /** Oldest first. Entries are added to the last one. */
   readonly segments: IndexedSegment[];
   readonly #onEnded = (ordinal: number): void => {
@@ -49,7 +49,7 @@ export class JournalIndex {
   };
 
   /** Takes over `live` and `segments`, and changes both. */
-  constructor(live: LiveEntries<number>, segments: IndexedSegment[]) {
+  constructor(live: LiveEntries, segments: IndexedSegment[]) {
     this.live = live;
     this.segments = segments;
     live.onEnded = this.#onEnded;

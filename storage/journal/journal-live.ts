@@ -1,3 +1,4 @@
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import {
   type DeadMark,
@@ -24,21 +25,15 @@ export interface LiveLetter<Value> {
   readonly mark: DeadMark;
 }
 
-/** The maps of {@link LiveEntries}, which are the part that can be cloned to another thread. */
-export type LiveParts<Value> = Pick<
-  LiveEntries<Value>,
-  "states" | "messages" | "events" | "letters" | "operations" | "sends"
->;
-
 /**
  * The live entries of a journal: each agent's newest state, unfinished messages and events, dead letters and unfinished
  * operations. `Value` is what is kept for each entry: its ordinal or its contents.
  */
-export class LiveEntries<Value> {
+export class LiveMaps<Value, Messages extends { readonly size: number }> {
   /** By agent: its newest state. */
   readonly states: Map<number, Value> = new Map();
   /** By origin and sequence. */
-  readonly messages: Map<number, SequenceMap<Value>> = new Map();
+  readonly messages: Map<number, Messages> = new Map();
   /** By origin and sequence. */
   readonly events: Map<number, Map<number, Value>> = new Map();
   /** By origin and sequence. */
@@ -46,25 +41,55 @@ export class LiveEntries<Value> {
   readonly operations: Map<number, LiveOperation<Value>> = new Map();
   /** The sends of each open turn: by the turn's origin and sequence, then by the send's index in the turn. */
   readonly sends: Map<number, Map<number, Map<number, Value>>> = new Map();
-  /** Called with the value of each entry that {@link apply} ends or replaces. */
-  onEnded: ((value: Value) => void) | undefined;
+
+  /** The number of unfinished messages. */
+  get messageCount(): number {
+    let count = 0;
+    for (const messages of this.messages.values()) count += messages.size;
+    return count;
+  }
+
+  /** The origins of the unfinished messages and events. */
+  get origins(): number[] {
+    return [...this.messages.keys(), ...this.events.keys()];
+  }
+
+  get isEmpty(): boolean {
+    const { states, messages, events, letters, operations } = this;
+    return states.size + messages.size + events.size + letters.size + operations.size === 0;
+  }
+}
+
+/** The contents of the live entries. */
+export type LiveContents<Value> = LiveMaps<Value, MappedSequences<Value>>;
+
+/** The maps of {@link LiveEntries}, which are the part that can be cloned to another thread. */
+export type LiveParts = Pick<
+  LiveEntries,
+  "states" | "messages" | "events" | "letters" | "operations" | "sends"
+>;
+
+/** The ordinals of the live entries, which it follows through a journal. */
+export class LiveEntries extends LiveMaps<number, SequenceMap> {
+  /** Called with the ordinal of each entry that {@link apply} ends or replaces. */
+  onEnded: ((value: number) => void) | undefined;
 
   /** The part that can be cloned to another thread. */
-  get parts(): LiveParts<Value> {
+  get parts(): LiveParts {
     const { states, messages, events, letters, operations, sends } = this;
     return { states, messages, events, letters, operations, sends };
   }
 
   /** Rebuilds an instance from parts that were cloned between threads. */
-  static of<Value>(parts: LiveParts<Value>): LiveEntries<Value> {
+  static of(parts: LiveParts): LiveEntries {
     const messages = new Map(
       Array.from(parts.messages, ([key, map]) => [key, SequenceMap.of(map)]),
     );
-    return Object.assign(new LiveEntries<Value>(), parts, { messages });
+    return Object.assign(new LiveEntries(), parts, { messages });
   }
 
-  /** Applies the entry at `word`; `keep` returns the value to store for it. */
-  apply({ words, doubles }: EntryMemory, word: number, keep: () => Value): void {
+  /** Applies the entry at `word`; `keep` returns its ordinal, and is called if the entry becomes live. */
+  apply({ words, doubles }: EntryMemory, word: number, keep: () => number): void {
     const subject = words[word + ENTRY_SUBJECT];
     const data = (word + ENTRY_DATA) >>> 1;
     switch (Frame.kind(words, word)) {
@@ -115,8 +140,8 @@ export class LiveEntries<Value> {
     }
   }
 
-  /** The value stored for the entry at `word`; undefined if the entry is not live. */
-  kept({ words, doubles }: EntryMemory, word: number): Value | undefined {
+  /** The ordinal stored for the entry at `word`; undefined if the entry is not live. */
+  kept({ words, doubles }: EntryMemory, word: number): number | undefined {
     switch (Frame.kind(words, word)) {
       case EntryKind.ACCEPT:
         return (
@@ -140,62 +165,46 @@ export class LiveEntries<Value> {
   }
 
   /** The dead letter that the ACCEPT entry at `word` has become, if any. */
-  letterOf(doubles: Float64Array, word: number): LiveLetter<Value> | undefined {
+  letterOf(doubles: Float64Array, word: number): LiveLetter<number> | undefined {
     return this.letters.get(Frame.operation(doubles, word))?.get(Frame.sequence(doubles, word));
   }
 
-  /** The number of unfinished messages. */
-  get messageCount(): number {
-    let count = 0;
-    for (const messages of this.messages.values()) count += messages.size;
-    return count;
-  }
-
-  /** The origins of the unfinished messages and events. */
-  get origins(): number[] {
-    return [...this.messages.keys(), ...this.events.keys()];
-  }
-
-  get isEmpty(): boolean {
-    const { states, messages, events, letters, operations } = this;
-    return states.size + messages.size + events.size + letters.size + operations.size === 0;
-  }
-
-  /** A copy with each entry's value transformed. A backlog may be long, so `changeMessage` is called at each access. */
-  map<Other>(
-    change: (value: Value) => Other,
-    changeMessage: (value: Value) => Other,
-  ): LiveEntries<Other> {
-    const other = new LiveEntries<Other>();
-    for (const [agent, value] of this.states) other.states.set(agent, change(value));
+  /** The entries' contents. A backlog may be long, so `readMessage` is called at each access. */
+  map<Value>(
+    read: (ordinal: number) => Value,
+    readMessage: (ordinal: number) => Value,
+  ): LiveContents<Value> {
+    const contents: LiveContents<Value> = new LiveMaps();
+    for (const [agent, ordinal] of this.states) contents.states.set(agent, read(ordinal));
     for (const [origin, messages] of this.messages)
-      other.messages.set(origin, new MappedSequences(messages, changeMessage));
+      contents.messages.set(origin, new MappedSequences(messages, readMessage));
     for (const [origin, events] of this.events)
-      for (const [sequence, value] of events) other.#event(origin, sequence, change(value));
-    for (const letters of this.letters.values())
-      for (const { message, mark } of letters.values()) other.#keepLetter(change(message), mark);
+      contents.events.set(origin, mapValues(events, read));
+    const readLetter = ({ message, mark }: LiveLetter<number>) => ({
+      message: read(message),
+      mark,
+    });
+    for (const [origin, letters] of this.letters)
+      contents.letters.set(origin, mapValues(letters, readLetter));
     for (const [operation, { opened, outcomes }] of this.operations)
-      other.operations.set(operation, { opened: change(opened), outcomes: new Map(outcomes) });
+      contents.operations.set(operation, { opened: read(opened), outcomes: new Map(outcomes) });
+    const readSends = (sent: Map<number, number>) => mapValues(sent, read);
     for (const [origin, turns] of this.sends)
-      for (const [sequence, sent] of turns)
-        for (const [place, value] of sent) other.#sent(origin, sequence, place, change(value));
-    return other;
+      contents.sends.set(origin, mapValues(turns, readSends));
+    return contents;
   }
 
-  #end(value: Value | undefined): void {
+  #end(value: number | undefined): void {
     if (value !== undefined) this.onEnded?.(value);
   }
 
-  #accept(origin: number, sequence: number, value: Value): void {
+  #accept(origin: number, sequence: number, value: number): void {
     this.#dropLetter(origin, sequence);
-    const messages = this.messages.get(origin);
-    if (messages === undefined)
-      this.messages.set(origin, new SequenceMap<Value>().set(sequence, value));
-    else this.#end(messages.swap(sequence, value));
+    this.#end(getOrCreate(this.messages, origin, newSequenceMap).set(sequence, value));
   }
 
-  #event(origin: number, sequence: number, value: Value): void {
-    const events = this.events.get(origin) ?? new Map<number, Value>();
+  #event(origin: number, sequence: number, value: number): void {
+    const events = this.events.get(origin) ?? new Map<number, number>();
     this.#end(events.get(sequence));
     this.events.set(origin, events.set(sequence, value));
   }
@@ -207,9 +216,9 @@ export class LiveEntries<Value> {
     if (outcome !== HELD) this.#dropSendRecords(...turnKeyOf({ operation, agent, acts: true }));
   }
 
-  #sent(origin: number, sequence: number, place: number, value: Value): void {
-    const turns = this.sends.get(origin) ?? new Map<number, Map<number, Value>>();
-    const sent = turns.get(sequence) ?? new Map<number, Value>();
+  #sent(origin: number, sequence: number, place: number, value: number): void {
+    const turns = this.sends.get(origin) ?? new Map<number, Map<number, number>>();
+    const sent = turns.get(sequence) ?? new Map<number, number>();
     this.#end(sent.get(place));
     this.sends.set(origin, turns.set(sequence, sent.set(place, value)));
   }
@@ -230,8 +239,8 @@ export class LiveEntries<Value> {
     this.#keepLetter(message, mark);
   }
 
-  #keepLetter(message: Value, mark: DeadMark): void {
-    const letters = this.letters.get(mark.origin) ?? new Map<number, LiveLetter<Value>>();
+  #keepLetter(message: number, mark: DeadMark): void {
+    const letters = this.letters.get(mark.origin) ?? new Map<number, LiveLetter<number>>();
     this.letters.set(mark.origin, letters.set(mark.sequence, { message, mark }));
   }
 
@@ -241,7 +250,7 @@ export class LiveEntries<Value> {
     if (letters?.delete(sequence) === true && letters.size === 0) this.letters.delete(origin);
   }
 
-  #takeMessage(origin: number, sequence: number): Value | undefined {
+  #takeMessage(origin: number, sequence: number): number | undefined {
     const messages = this.messages.get(origin);
     const message = messages?.take(sequence);
     if (messages?.size === 0) this.messages.delete(origin);
@@ -256,4 +265,12 @@ export class LiveEntries<Value> {
     this.#end(events?.get(sequence));
     if (events?.delete(sequence) === true && events.size === 0) this.events.delete(origin);
   }
+}
+
+function newSequenceMap(): SequenceMap {
+  return new SequenceMap();
+}
+
+function mapValues<From, To>(map: Map<number, From>, change: (value: From) => To): Map<number, To> {
+  return new Map(Array.from(map, ([key, value]) => [key, change(value)]));
 }

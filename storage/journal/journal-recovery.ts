@@ -29,7 +29,7 @@ import { type EntryReader, readerInMemory, readerOnDisk } from "./entry-reader.t
 import { FinishedMessages } from "./finished-messages.ts";
 import type { JournalFolder, JournalReader } from "./journal-files.ts";
 import { type EntryPlace, emptySegment, JournalIndex } from "./journal-index.ts";
-import { LiveEntries } from "./journal-live.ts";
+import { type LiveContents, LiveEntries } from "./journal-live.ts";
 import { type ReadJournal, readJournal } from "./journal-segments.ts";
 import { offsetOfOrigin, type RunClocks } from "./run-clocks.ts";
 
@@ -69,7 +69,7 @@ export interface RecoveredJournal {
   readonly read: ReadJournal;
   readonly index: JournalIndex;
   /** Its messages are decoded at each access, and only until a writer has taken over the `index`. */
-  readonly live: LiveEntries<Kept>;
+  readonly live: LiveContents<Kept>;
   /** No message in the journal is addressed to a higher row. */
   readonly highestTarget: number;
   /** Undefined when nothing was ever written. */
@@ -97,7 +97,15 @@ export function recoverJournal(files: JournalReader): RecoveredJournal {
 export function recoverForStart(
   files: JournalReader & Pick<JournalFolder, "part">,
 ): RecoveredJournal {
-  return recover(files, readerOnDisk(files), false);
+  // Each segment takes the memory of the one before it, which the garbage collector would free only much later.
+  let spare: ArrayBufferLike | undefined;
+  const read = (name: string): Uint8Array => {
+    const bytes = files.read(name, spare);
+    spare = bytes.buffer;
+    return bytes;
+  };
+  const part: JournalFolder["part"] = (name, offset, length) => files.part(name, offset, length);
+  return recover({ list: () => files.list(), read, part }, readerOnDisk(files), false);
 }
 
 function recover(
@@ -154,7 +162,7 @@ function completeSegments({ segments }: JournalIndex, read: ReadJournal): void {
   }
 }
 
-function contentsOf(index: JournalIndex, reader: EntryReader): LiveEntries<Kept> {
+function contentsOf(index: JournalIndex, reader: EntryReader): LiveContents<Kept> {
   const unread: { readonly ordinal: number; value: Kept["value"] }[] = [];
   const live = index.live.map<Kept>(
     (ordinal) => unread[unread.push({ ordinal, value: 0 }) - 1],

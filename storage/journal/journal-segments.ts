@@ -85,20 +85,18 @@ export function readJournal(files: JournalReader, visit: EntryVisitor): ReadJour
   const headerless = findHeaderless(files, numbers);
   const segments: ReadSegment[] = [];
   let next: Due = { sequence: 1, ordinal: undefined };
-  let memory = numbers.length === 0 ? undefined : readMemory(files, segmentName(numbers[0]));
   for (const [place, number] of numbers.entries()) {
     const name = segmentName(number);
-    const current = memory as EntryMemory;
+    const current = readMemory(files, name);
     const header = headerOf(current, name);
     if (place === 0) next = { sequence: header.sequence, ordinal: undefined };
     const fault = faultOfHeader(header, number, numbers[place - 1], next.sequence);
     if (fault !== undefined) throw new JournalCorruptError(name, 0, fault);
-    let end: number | undefined;
-    const successor = numbers[place + 1];
-    if (successor !== undefined) {
-      memory = readMemory(files, segmentName(successor));
-      end = headerOf(memory, segmentName(successor)).previousBytes;
-    }
+    const successor = place + 1 < numbers.length ? segmentName(numbers[place + 1]) : undefined;
+    const end =
+      successor === undefined
+        ? undefined
+        : headerOf(readBeginning(files, successor), successor).previousBytes;
     const read = readSegment(current, number, next, end, visit);
     const tornBytes = current.bytes.length - read.bytes;
     segments.push({ number, header, bytes: read.bytes, tornBytes });
@@ -132,7 +130,7 @@ function findHeaderless(files: JournalReader, numbers: number[]): string | undef
   const last = numbers.at(-1);
   if (last === undefined) return undefined;
   const name = segmentName(last);
-  const memory = readMemory(files, name);
+  const memory = readBeginning(files, name);
   if (memory.bytes.length > SEGMENT_BYTES || typeof readSegmentHeader(memory) !== "string")
     return undefined;
   numbers.pop();
@@ -189,7 +187,15 @@ function faultOfOrder(
 
 /** Reads a file as entry memory. Trailing bytes short of a multiple of eight appear in `bytes` only. */
 export function readMemory(files: JournalReader, name: string): EntryMemory {
-  const bytes = files.read(name);
+  return memoryOf(files.read(name));
+}
+
+/** At least a segment's header and one more byte, as far as it has those. */
+function readBeginning(files: JournalReader, name: string): EntryMemory {
+  return memoryOf(files.part?.(name, 0, SEGMENT_BYTES + 1) ?? files.read(name));
+}
+
+function memoryOf(bytes: Uint8Array): EntryMemory {
   const { words, doubles } = entryMemory(bytes.buffer, 0, bytes.length & ~7);
   return { words, doubles, bytes };
 }

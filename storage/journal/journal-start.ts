@@ -13,7 +13,7 @@ export interface JournalEnd {
   readonly sequence: number;
   readonly ordinal: number;
   /** The live entries, each with its ordinal. */
-  readonly live: LiveEntries<number>;
+  readonly live: LiveEntries;
 }
 
 /** The state from which the writer continues a journal. */
@@ -46,4 +46,11 @@ export function continueJournal(
   }
   const { sequence, ordinal } = read;
   return { segments: index.segments, sequence, ordinal, live: index.live };
+}
+
+/** The buffers that can move to the writer's thread with a journal's end, instead of being copied. */
+export function buffersOf({ segments, live }: JournalEnd): ArrayBuffer[] {
+  const tables = segments.map(({ places }) => places).filter(({ length }) => length > 0);
+  const pages = Array.from(live.messages.values(), ({ cells }) => cells);
+  return [...tables, ...pages].map(({ buffer }) => buffer);
 }

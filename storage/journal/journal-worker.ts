@@ -56,7 +56,7 @@ export interface JournalTask {
   /** True if main replicates the journal to other nodes and needs the writer's position. */
   readonly isCopied: boolean;
   readonly start: Omit<JournalStart, "live"> & {
-    readonly live: LiveParts<number>;
+    readonly live: LiveParts;
   };
 }
 

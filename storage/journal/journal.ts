@@ -60,18 +60,16 @@ import { JournalAlarm } from "./journal-alarm.ts";
 import { resumedCut } from "./journal-cut.ts";
 import { ExtentFile } from "./journal-extent.ts";
 import { JOURNAL_DIRECTORY, openJournalFiles } from "./journal-files.ts";
-import { LiveEntries } from "./journal-live.ts";
 import {
   checkJournalMesh,
   eventsOfJournal,
   type JournalMesh,
-  type Kept,
   namedSnapshotsOf,
   type RecoveredJournal,
   recoverForStart,
   type StoredEvent,
 } from "./journal-recovery.ts";
-import { continueJournal, type JournalEnd } from "./journal-start.ts";
+import { buffersOf, continueJournal, type JournalEnd } from "./journal-start.ts";
 import { JournalTail } from "./journal-tail.ts";
 import type { JournalTask, JournalWorkerEvent } from "./journal-worker.ts";
 import { JOURNAL_RETRY_MS } from "./journal-writer.ts";
@@ -340,6 +338,7 @@ export class MeshJournal implements Journal {
     };
     this.#worker = new Worker(codeUrl("storage/journal/journal-worker.ts"), {
       workerData: task,
+      transferList: buffersOf(end),
       execArgv: loaderFlags(),
       resourceLimits: { maxYoungGenerationSizeMb: WRITER_YOUNG_MIB },
     });
@@ -379,7 +378,7 @@ export class MeshJournal implements Journal {
 
   /** Returns the recovered operations and states, once, and releases the recovered data. */
   takeUnfinished(): Pick<RecoveredJournal["live"], "operations" | "states"> {
-    const { operations, states } = this.#recovered?.live ?? new LiveEntries<Kept>();
+    const { operations = new Map(), states = new Map() } = this.#recovered?.live ?? {};
     this.#recovered = undefined;
     this.cut = undefined;
     return { operations, states };

@@ -37,7 +37,7 @@ export class SegmentCompaction {
   }
 
   /** Adds the next live entries to the draft, until it has grown by `chunkBytes`. Returns their size, bytes. */
-  draft(draft: BatchBuilder, live: LiveEntries<number>, chunkBytes: number): number {
+  draft(draft: BatchBuilder, live: LiveEntries, chunkBytes: number): number {
     const { words, doubles } = this.#memory;
     let liveBytes = 0;
     for (const end = draft.length + chunkBytes; !this.isDone && draft.length < end; this.#next++) {

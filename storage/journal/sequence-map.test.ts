@@ -23,3 +23,14 @@ test("behaves like a Map, also after it was cloned, and keeps no empty page", ()
   };
   fc.assert(fc.property(steps, run));
 });
+
+test("gives its memory back as it empties, and keeps the remaining values in order", () => {
+  const map = new SequenceMap();
+  const count = 200_000;
+  for (let i = count - 1; i >= 0; i--) map.set(2 ** 40 + i, i);
+  const { length } = map.cells;
+  for (let i = 0; i < count; i++) if (i % 50_000 !== 7) map.take(2 ** 40 + i);
+  expect(map.cells.length).toBeLessThan(length / 4);
+  map.set(2 ** 40 + count, 0);
+  expect([...map].map(([, value]) => value)).toEqual([7, 50_007, 100_007, 150_007, 0]);
+});

@@ -2,116 +2,144 @@ import { compareSequences } from "../../actors/thread/epoch-ids.ts";
 
 /** Consecutive sequence numbers that share a page. */
 const PAGE = 32;
+/** A page has each value plus one, or 0, and then their count. */
+const PAGE_CELLS = PAGE + 1;
+/** The cells are moved together when at most this share of them is in use, unless there are few. */
+const MIN_USED_SHARE = 1 / 8;
+const FEW_CELLS = 1024 * PAGE_CELLS;
 
 /**
- * A map by sequence number. A backlog's numbers are nearly consecutive, so pages take a fifth of a `Map`'s memory, and
- * no large table is ever copied. Its fields are public so that it can be cloned to another thread.
+ * Numbers from 0 up, by sequence number. A backlog's sequence numbers are nearly consecutive, so pages take a fifth of a `Map`'s
+ * memory. They are outside the heap, whose young generation would grow with them. The fields are public so that they can be moved
+ * to another thread.
  */
-export class SequenceMap<Value> {
-  /** By page number: its values, followed by their count. */
-  pages: Map<number, (Value | number | undefined)[]> = new Map();
+export class SequenceMap {
+  /** By page number: the page's first cell. */
+  pages: Map<number, number> = new Map();
+  cells: Float64Array<ArrayBuffer> = new Float64Array(PAGE_CELLS);
+  /** The first cells of the empty pages below the highest one in use. */
+  freePages: number[] = [];
   size = 0;
 
   /** Rebuilds one that was cloned. */
-  static of<Value>({
-    pages,
-    size,
-  }: Pick<SequenceMap<Value>, "pages" | "size">): SequenceMap<Value> {
-    return Object.assign(new SequenceMap<Value>(), { pages, size });
+  static of(fields: Pick<SequenceMap, "pages" | "cells" | "freePages" | "size">): SequenceMap {
+    return Object.assign(new SequenceMap(), fields);
   }
 
-  get(sequence: number): Value | undefined {
-    return this.pages.get(Math.floor(sequence / PAGE))?.[sequence % PAGE] as Value | undefined;
+  get(sequence: number): number | undefined {
+    const number = Math.floor(sequence / PAGE);
+    const page = this.pages.get(number);
+    // Not `%`, which calls into the C library for numbers beyond 32 bits.
+    return page === undefined ? undefined : valueIn(this.cells[page + (sequence - number * PAGE)]);
   }
 
   has(sequence: number): boolean {
     return this.get(sequence) !== undefined;
   }
 
-  /** Stores a value, which must not be undefined. Returns the one that it replaces, if any. */
-  swap(sequence: number, value: Value): Value | undefined {
+  /** Returns the value that it replaces, if any. */
+  set(sequence: number, value: number): number | undefined {
     const number = Math.floor(sequence / PAGE);
-    let page = this.pages.get(number);
-    if (page === undefined) {
-      page = new Array(PAGE + 1);
-      page[PAGE] = 0;
-      this.pages.set(number, page);
-    }
-    // Not `%`, which calls into the C library for numbers beyond 32 bits.
-    const at = sequence - number * PAGE;
-    const replaced = page[at] as Value | undefined;
+    const page = this.pages.get(number) ?? this.#addPage(number);
+    const at = page + (sequence - number * PAGE);
+    const replaced = valueIn(this.cells[at]);
     if (replaced === undefined) {
-      (page[PAGE] as number)++;
+      this.cells[page + PAGE]++;
       this.size++;
     }
-    page[at] = value;
+    this.cells[at] = value + 1;
     return replaced;
   }
 
-  /** `value` must not be undefined. */
-  set(sequence: number, value: Value): this {
-    this.swap(sequence, value);
-    return this;
-  }
-
   /** Removes a value and returns it; undefined if there is none. */
-  take(sequence: number): Value | undefined {
+  take(sequence: number): number | undefined {
     const number = Math.floor(sequence / PAGE);
     const page = this.pages.get(number);
-    const at = sequence - number * PAGE;
-    const value = page?.[at];
-    if (page === undefined || value === undefined) return undefined;
-    page[at] = undefined;
+    if (page === undefined) return undefined;
+    const at = page + (sequence - number * PAGE);
+    const value = valueIn(this.cells[at]);
+    if (value === undefined) return undefined;
+    this.cells[at] = 0;
     this.size--;
-    if (--(page[PAGE] as number) === 0) this.pages.delete(number);
-    return value as Value;
+    if (--this.cells[page + PAGE] === 0) this.#removePage(number, page);
+    return value;
   }
 
-  /** In the order in which one thread issues the numbers. */
-  *[Symbol.iterator](): IterableIterator<[sequence: number, value: Value]> {
-    const numbers = [...this.pages.keys()].sort((a, b) => compareSequences(a * PAGE, b * PAGE));
-    for (const number of numbers) {
-      const page = this.pages.get(number) ?? [];
-      for (let at = 0; at < PAGE; at++)
-        if (page[at] !== undefined) yield [number * PAGE + at, page[at] as Value];
-    }
+  /** In the order in which one thread issues the sequence numbers. */
+  *[Symbol.iterator](): IterableIterator<[sequence: number, value: number]> {
+    const numbers = Float64Array.from(this.pages.keys());
+    for (const number of numbers.sort((a, b) => compareSequences(a * PAGE, b * PAGE)))
+      for (let at = 0, page = this.pages.get(number) as number; at < PAGE; at++) {
+        const value = valueIn(this.cells[page + at]);
+        if (value !== undefined) yield [number * PAGE + at, value];
+      }
   }
 
   *keys(): IterableIterator<number> {
     for (const [sequence] of this) yield sequence;
   }
 
-  *values(): IterableIterator<Value> {
-    for (const [, value] of this) yield value;
+  #addPage(number: number): number {
+    const page = this.freePages.pop() ?? this.pages.size * PAGE_CELLS;
+    if (page === this.cells.length) {
+      const larger = new Float64Array(2 * page);
+      larger.set(this.cells);
+      this.cells = larger;
+    }
+    this.pages.set(number, page);
+    return page;
+  }
+
+  #removePage(number: number, page: number): void {
+    this.pages.delete(number);
+    this.freePages.push(page);
+    const { cells, pages } = this;
+    if (cells.length <= FEW_CELLS || pages.size * PAGE_CELLS > MIN_USED_SHARE * cells.length)
+      return;
+    this.cells = new Float64Array(cells.length / 2);
+    this.freePages = [];
+    let to = 0;
+    for (const [each, from] of pages) {
+      this.cells.set(cells.subarray(from, from + PAGE_CELLS), to);
+      pages.set(each, to);
+      to += PAGE_CELLS;
+    }
   }
 }
 
-/** A read-only view of a {@link SequenceMap}, whose values are computed at each access and not kept. */
-export class MappedSequences<Source, Value> extends SequenceMap<Value> {
-  readonly #source: SequenceMap<Source>;
-  readonly #change: (value: Source) => Value;
+function valueIn(cell: number): number | undefined {
+  return cell === 0 ? undefined : cell - 1;
+}
 
-  constructor(source: SequenceMap<Source>, change: (value: Source) => Value) {
-    super();
-    this.size = source.size;
+/** A read-only view of a {@link SequenceMap}, whose values are computed at each access and not kept. */
+export class MappedSequences<Value> {
+  readonly #source: SequenceMap;
+  readonly #change: (value: number) => Value;
+
+  constructor(source: SequenceMap, change: (value: number) => Value) {
     this.#source = source;
     this.#change = change;
   }
 
-  override get(sequence: number): Value | undefined {
+  get size(): number {
+    return this.#source.size;
+  }
+
+  get(sequence: number): Value | undefined {
     const value = this.#source.get(sequence);
     return value === undefined ? undefined : this.#change(value);
   }
 
-  override has(sequence: number): boolean {
+  has(sequence: number): boolean {
     return this.#source.has(sequence);
   }
 
-  override *[Symbol.iterator](): IterableIterator<[sequence: number, value: Value]> {
-    for (const [sequence, value] of this.#source) yield [sequence, this.#change(value)];
+  keys(): IterableIterator<number> {
+    return this.#source.keys();
   }
 
-  override keys(): IterableIterator<number> {
-    return this.#source.keys();
+  /** In the order of the source. */
+  *values(): IterableIterator<Value> {
+    for (const [, value] of this.#source) yield this.#change(value);
   }
 }

@@ -21,7 +21,7 @@ import type { Ring } from "../../mailbox/ring.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { RunningJournal } from "../../storage/journal/journal.ts";
 import { resumedCut } from "../../storage/journal/journal-cut.ts";
-import { LiveEntries } from "../../storage/journal/journal-live.ts";
+import { LiveMaps } from "../../storage/journal/journal-live.ts";
 import {
   eventsOfJournal,
   type RecoveredJournal,
@@ -238,7 +238,7 @@ export class SimulatedJournal implements RunningJournal {
 
   takeUnfinished(): ReturnType<RunningJournal["takeUnfinished"]> {
     const { live } = this.#recovered;
-    this.#recovered = { ...this.#recovered, live: new LiveEntries() };
+    this.#recovered = { ...this.#recovered, live: new LiveMaps() };
     return live;
   }
 
