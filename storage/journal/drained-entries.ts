@@ -28,8 +28,8 @@ export class DrainedEntries {
   /** By agent: the word of its STATE entry. */
   readonly #states = new Map<number, number>();
   /** By origin and sequence: the word of a marked tell's entry. */
-  readonly #tells = new Map<number, SequenceMap<number>>();
-  /** The workers whose last flush is incomplete. */
+  readonly #tells = new Map<number, SequenceMap>();
+  /** The workers whose last flush is incomplete, in the order in which those began. */
   readonly #incomplete = new Set<number>();
   /** By worker: the cycle of its last complete flush. */
   readonly flushedCycles: number[] = [];
@@ -42,6 +42,11 @@ export class DrainedEntries {
   /** Whether the entries may be written: others' entries may depend on the rest of an incomplete flush. */
   get isConsistent(): boolean {
     return this.#incomplete.size === 0;
+  }
+
+  /** The worker whose flush has been incomplete for longest, if any. */
+  get slowestWorker(): number | undefined {
+    return this.isConsistent ? undefined : this.#incomplete.values().next().value;
   }
 
   /** Copies the entries of the workers' rings up to `tails`. Both lists are by thread. */
@@ -135,6 +140,6 @@ function visitKept(
   });
 }
 
-function newSequenceMap(): SequenceMap<number> {
+function newSequenceMap(): SequenceMap {
   return new SequenceMap();
 }

@@ -1,3 +1,4 @@
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import {
   type DeadMark,
@@ -9,7 +10,7 @@ import {
   readDead,
   turnKeyOf,
 } from "../../mailbox/journal-entry.ts";
-import { SequenceMap } from "./sequence-map.ts";
+import { MappedSequences, SequenceMap } from "./sequence-map.ts";
 
 /** An unfinished operation and its progress. */
 export interface LiveOperation<Value> {
@@ -24,21 +25,15 @@ export interface LiveLetter<Value> {
   readonly mark: DeadMark;
 }
 
-/** The maps of {@link LiveEntries}, which are the part that can be cloned to another thread. */
-export type LiveParts<Value> = Pick<
-  LiveEntries<Value>,
-  "states" | "messages" | "events" | "letters" | "operations" | "sends"
->;
-
 /**
  * The live entries of a journal: each agent's newest state, unfinished messages and events, dead letters and unfinished
  * operations. `Value` is what is kept for each entry: its ordinal or its contents.
  */
-export class LiveEntries<Value> {
+export class LiveMaps<Value, Messages extends { readonly size: number }> {
   /** By agent: its newest state. */
   readonly states: Map<number, Value> = new Map();
   /** By origin and sequence. */
-  readonly messages: Map<number, SequenceMap<Value>> = new Map();
+  readonly messages: Map<number, Messages> = new Map();
   /** By origin and sequence. */
   readonly events: Map<number, Map<number, Value>> = new Map();
   /** By origin and sequence. */
@@ -47,16 +42,54 @@ export class LiveEntries<Value> {
   /** The sends of each open turn: by the turn's origin and sequence, then by the send's index in the turn. */
   readonly sends: Map<number, Map<number, Map<number, Value>>> = new Map();
 
+  /** The number of unfinished messages. */
+  get messageCount(): number {
+    let count = 0;
+    for (const messages of this.messages.values()) count += messages.size;
+    return count;
+  }
+
+  /** The origins of the unfinished messages and events. */
+  get origins(): number[] {
+    return [...this.messages.keys(), ...this.events.keys()];
+  }
+
+  get isEmpty(): boolean {
+    const { states, messages, events, letters, operations } = this;
+    return states.size + messages.size + events.size + letters.size + operations.size === 0;
+  }
+}
+
+/** The contents of the live entries. */
+export type LiveContents<Value> = LiveMaps<Value, MappedSequences<Value>>;
+
+/** The maps of {@link LiveEntries}, which are the part that can be cloned to another thread. */
+export type LiveParts = Pick<
+  LiveEntries,
+  "states" | "messages" | "events" | "letters" | "operations" | "sends"
+>;
+
+/** The ordinals of the live entries, which it follows through a journal. */
+export class LiveEntries extends LiveMaps<number, SequenceMap> {
+  /** Called with the ordinal of each entry that {@link apply} ends or replaces. */
+  onEnded: ((value: number) => void) | undefined;
+
+  /** The part that can be cloned to another thread. */
+  get parts(): LiveParts {
+    const { states, messages, events, letters, operations, sends } = this;
+    return { states, messages, events, letters, operations, sends };
+  }
+
   /** Rebuilds an instance from parts that were cloned between threads. */
-  static of<Value>(parts: LiveParts<Value>): LiveEntries<Value> {
+  static of(parts: LiveParts): LiveEntries {
     const messages = new Map(
       Array.from(parts.messages, ([key, map]) => [key, SequenceMap.of(map)]),
     );
-    return Object.assign(new LiveEntries<Value>(), parts, { messages });
+    return Object.assign(new LiveEntries(), parts, { messages });
   }
 
-  /** Applies the entry at `word`; `keep` returns the value to store for it. */
-  apply({ words, doubles }: EntryMemory, word: number, keep: () => Value): void {
+  /** Applies the entry at `word`; `keep` returns its ordinal, and is called if the entry becomes live. */
+  apply({ words, doubles }: EntryMemory, word: number, keep: () => number): void {
     const subject = words[word + ENTRY_SUBJECT];
     const data = (word + ENTRY_DATA) >>> 1;
     switch (Frame.kind(words, word)) {
@@ -67,9 +100,11 @@ export class LiveEntries<Value> {
         this.#event(Frame.operation(doubles, word), Frame.sequence(doubles, word), keep());
         return;
       case EntryKind.STATE:
+        this.#end(this.states.get(subject));
         this.states.set(subject, keep());
         return;
       case EntryKind.ENDED:
+        this.#end(this.states.get(subject));
         this.states.delete(subject);
         return;
       case EntryKind.DONE:
@@ -90,6 +125,7 @@ export class LiveEntries<Value> {
         return;
       case EntryKind.OPENED: {
         const existing = this.operations.get(doubles[data]);
+        this.#end(existing?.opened);
         this.operations.set(doubles[data], {
           opened: keep(),
           outcomes: existing?.outcomes ?? new Map(),
@@ -97,13 +133,15 @@ export class LiveEntries<Value> {
         return;
       }
       case EntryKind.CLOSED:
+        this.#end(this.operations.get(doubles[data])?.opened);
         this.operations.delete(doubles[data]);
-        this.sends.delete(-doubles[data]);
+        for (const turn of this.sends.get(-doubles[data])?.keys() ?? [])
+          this.#dropSendRecords(-doubles[data], turn);
     }
   }
 
-  /** The value stored for the entry at `word`; undefined if the entry is not live. */
-  kept({ words, doubles }: EntryMemory, word: number): Value | undefined {
+  /** The ordinal stored for the entry at `word`; undefined if the entry is not live. */
+  kept({ words, doubles }: EntryMemory, word: number): number | undefined {
     switch (Frame.kind(words, word)) {
       case EntryKind.ACCEPT:
         return (
@@ -127,68 +165,47 @@ export class LiveEntries<Value> {
   }
 
   /** The dead letter that the ACCEPT entry at `word` has become, if any. */
-  letterOf(doubles: Float64Array, word: number): LiveLetter<Value> | undefined {
+  letterOf(doubles: Float64Array, word: number): LiveLetter<number> | undefined {
     return this.letters.get(Frame.operation(doubles, word))?.get(Frame.sequence(doubles, word));
   }
 
-  /** The number of unfinished messages. */
-  get messageCount(): number {
-    let count = 0;
-    for (const messages of this.messages.values()) count += messages.size;
-    return count;
-  }
-
-  /** The origins of the unfinished messages and events. */
-  get origins(): number[] {
-    return [...this.messages.keys(), ...this.events.keys()];
-  }
-
-  get isEmpty(): boolean {
-    const { states, messages, events, letters, operations } = this;
-    return states.size + messages.size + events.size + letters.size + operations.size === 0;
-  }
-
-  /** Whether `test` holds for the value of any entry. */
-  some(test: (value: Value) => boolean): boolean {
-    const maps = [this.states, ...this.messages.values(), ...this.events.values()];
-    for (const turns of this.sends.values()) for (const sent of turns.values()) maps.push(sent);
-    for (const map of maps) for (const value of map.values()) if (test(value)) return true;
-    for (const letters of this.letters.values())
-      for (const { message } of letters.values()) if (test(message)) return true;
-    return [...this.operations.values()].some(({ opened }) => test(opened));
-  }
-
-  /** A copy with each entry's value transformed. */
-  map<Other>(change: (value: Value) => Other): LiveEntries<Other> {
-    const other = new LiveEntries<Other>();
-    for (const [agent, value] of this.states) other.states.set(agent, change(value));
-    for (const [origin, messages] of this.messages) {
-      const changed = new SequenceMap<Other>();
-      for (const [sequence, value] of messages) changed.set(sequence, change(value));
-      other.messages.set(origin, changed);
-    }
+  /** The entries' contents. A backlog may be long, so `readMessage` is called at each access. */
+  map<Value>(
+    read: (ordinal: number) => Value,
+    readMessage: (ordinal: number) => Value,
+  ): LiveContents<Value> {
+    const contents: LiveContents<Value> = new LiveMaps();
+    for (const [agent, ordinal] of this.states) contents.states.set(agent, read(ordinal));
+    for (const [origin, messages] of this.messages)
+      contents.messages.set(origin, new MappedSequences(messages, readMessage));
     for (const [origin, events] of this.events)
-      for (const [sequence, value] of events) other.#event(origin, sequence, change(value));
-    for (const letters of this.letters.values())
-      for (const { message, mark } of letters.values()) other.#keepLetter(change(message), mark);
+      contents.events.set(origin, mapValues(events, read));
+    const readLetter = ({ message, mark }: LiveLetter<number>) => ({
+      message: read(message),
+      mark,
+    });
+    for (const [origin, letters] of this.letters)
+      contents.letters.set(origin, mapValues(letters, readLetter));
     for (const [operation, { opened, outcomes }] of this.operations)
-      other.operations.set(operation, { opened: change(opened), outcomes: new Map(outcomes) });
+      contents.operations.set(operation, { opened: read(opened), outcomes: new Map(outcomes) });
+    const readSends = (sent: Map<number, number>) => mapValues(sent, read);
     for (const [origin, turns] of this.sends)
-      for (const [sequence, sent] of turns)
-        for (const [place, value] of sent) other.#sent(origin, sequence, place, change(value));
-    return other;
+      contents.sends.set(origin, mapValues(turns, readSends));
+    return contents;
   }
 
-  #accept(origin: number, sequence: number, value: Value): void {
+  #end(value: number | undefined): void {
+    if (value !== undefined) this.onEnded?.(value);
+  }
+
+  #accept(origin: number, sequence: number, value: number): void {
     this.#dropLetter(origin, sequence);
-    const messages = this.messages.get(origin);
-    if (messages === undefined)
-      this.messages.set(origin, new SequenceMap<Value>().set(sequence, value));
-    else messages.set(sequence, value);
+    this.#end(getOrCreate(this.messages, origin, newSequenceMap).set(sequence, value));
   }
 
-  #event(origin: number, sequence: number, value: Value): void {
-    const events = this.events.get(origin) ?? new Map<number, Value>();
+  #event(origin: number, sequence: number, value: number): void {
+    const events = this.events.get(origin) ?? new Map<number, number>();
+    this.#end(events.get(sequence));
     this.events.set(origin, events.set(sequence, value));
   }
 
@@ -199,42 +216,61 @@ export class LiveEntries<Value> {
     if (outcome !== HELD) this.#dropSendRecords(...turnKeyOf({ operation, agent, acts: true }));
   }
 
-  #sent(origin: number, sequence: number, place: number, value: Value): void {
-    const turns = this.sends.get(origin) ?? new Map<number, Map<number, Value>>();
-    const sent = turns.get(sequence) ?? new Map<number, Value>();
+  #sent(origin: number, sequence: number, place: number, value: number): void {
+    const turns = this.sends.get(origin) ?? new Map<number, Map<number, number>>();
+    const sent = turns.get(sequence) ?? new Map<number, number>();
+    this.#end(sent.get(place));
     this.sends.set(origin, turns.set(sequence, sent.set(place, value)));
   }
 
   /** Drops the send records of a turn that has ended. */
   #dropSendRecords(origin: number, sequence: number): void {
     const turns = this.sends.size === 0 ? undefined : this.sends.get(origin);
-    if (turns?.delete(sequence) === true && turns.size === 0) this.sends.delete(origin);
+    if (turns === undefined) return;
+    for (const value of turns.get(sequence)?.values() ?? []) this.#end(value);
+    if (turns.delete(sequence) && turns.size === 0) this.sends.delete(origin);
   }
 
   #dead(mark: DeadMark): void {
-    const message = this.messages.get(mark.origin)?.get(mark.sequence);
+    const message = this.#takeMessage(mark.origin, mark.sequence);
     // Replayed before this entry was written, or its segment is gone.
     if (message === undefined) return;
     this.#done(mark.origin, mark.sequence);
     this.#keepLetter(message, mark);
   }
 
-  #keepLetter(message: Value, mark: DeadMark): void {
-    const letters = this.letters.get(mark.origin) ?? new Map<number, LiveLetter<Value>>();
+  #keepLetter(message: number, mark: DeadMark): void {
+    const letters = this.letters.get(mark.origin) ?? new Map<number, LiveLetter<number>>();
     this.letters.set(mark.origin, letters.set(mark.sequence, { message, mark }));
   }
 
   #dropLetter(origin: number, sequence: number): void {
     const letters = this.letters.size === 0 ? undefined : this.letters.get(origin);
+    this.#end(letters?.get(sequence)?.message);
     if (letters?.delete(sequence) === true && letters.size === 0) this.letters.delete(origin);
+  }
+
+  #takeMessage(origin: number, sequence: number): number | undefined {
+    const messages = this.messages.get(origin);
+    const message = messages?.take(sequence);
+    if (messages?.size === 0) this.messages.delete(origin);
+    return message;
   }
 
   #done(origin: number, sequence: number): void {
     this.#dropLetter(origin, sequence);
     this.#dropSendRecords(origin, sequence);
-    const messages = this.messages.get(origin);
-    if (messages?.take(sequence) !== undefined && messages.size === 0) this.messages.delete(origin);
+    this.#end(this.#takeMessage(origin, sequence));
     const events = this.events.get(origin);
+    this.#end(events?.get(sequence));
     if (events?.delete(sequence) === true && events.size === 0) this.events.delete(origin);
   }
+}
+
+function newSequenceMap(): SequenceMap {
+  return new SequenceMap();
+}
+
+function mapValues<From, To>(map: Map<number, From>, change: (value: From) => To): Map<number, To> {
+  return new Map(Array.from(map, ([key, value]) => [key, change(value)]));
 }
