@@ -310,6 +310,8 @@ export interface FlushHooks {
   mark(agent: number): void;
   /** Whether an answer or event of the agent could show a change that a crash would undo. */
   isAheadOfDisk(agent: number): boolean;
+  /** Marks an agent if the `sender` of its message, on any worker, is ahead of the disk. */
+  inheritMark(agent: number, sender: number): void;
   /** Has the next flush journal the marked tell in `slot`, unless it is handled before. */
   addIfWaiting(slot: number): void;
   /** Whether `slot` has a marked tell that the journal lacks. */
@@ -330,6 +332,8 @@ export interface AttemptHooks {
   begin(agent: number, slot: number): void;
   /** Call when the agent's turn has ended, or has stored some progress. */
   end(agent: number): void;
+  /** Keeps the attempt of the agent's turn open until the returned function is called. */
+  outlastTurn(agent: number): () => void;
 }
 
 /** This thread's side of the journal. Implemented by `ThreadJournal`. */

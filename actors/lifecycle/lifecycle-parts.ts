@@ -2,6 +2,7 @@ import type { Hooks } from "../hooks.ts";
 import type { Inbox } from "../messaging/inbox.ts";
 import type { PayloadReader } from "../messaging/payload-reader.ts";
 import type { Outbox } from "../sending/outbox.ts";
+import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
 import type { BehaviorSwap, BehaviorSwapParts } from "./behavior-swap.ts";
 import type { ContextIntegrity } from "./context-integrity.ts";
 import type { DeathWatch } from "./death-watch.ts";
@@ -27,6 +28,7 @@ export interface ActorLifecycleParts extends BehaviorSwapParts {
   readonly outbox: Outbox;
   readonly inbox: Inbox;
   readonly payloadReader: PayloadReader;
+  readonly deduplicator: SendDeduplicator;
   readonly deathWatch: DeathWatch;
   readonly contextIntegrity: ContextIntegrity;
   readonly behaviorSwap: BehaviorSwap;

@@ -14,6 +14,7 @@ import type { AgentCell } from "../cell/cell.ts";
 import { childStampAt } from "../messaging/child-stamp.ts";
 import type { PayloadReader } from "../messaging/payload-reader.ts";
 import type { Outbox } from "../sending/outbox.ts";
+import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
 import type { ThreadContext } from "../thread/context.ts";
 
 /** Messages, grouped by their text so that each is compared with few others. */
@@ -32,6 +33,7 @@ export interface StartTellsParts {
   readonly thread: ThreadContext;
   readonly outbox: Outbox;
   readonly payloadReader: PayloadReader;
+  readonly deduplicator: SendDeduplicator;
 }
 
 /** Finds the tells of `init` and `restore` that repeat one which waits for the same agent. */
@@ -98,7 +100,7 @@ export class StartTells {
 
   /** The message of an entry, if it is a tell from `agent` that will get a turn. */
   #readOwnTell(agent: number, entry: MessageEntry): { readonly message: unknown } | undefined {
-    const { thread, payloadReader } = this.#parts;
+    const { thread, payloadReader, deduplicator } = this.#parts;
     const { overflow, custody, registry, topology } = thread.view;
     const type = overflow.typeOf(entry);
     if (frameKind(type) !== FrameKind.TELL || (frameFlags(type) & FrameFlag.TIMER) !== 0) return;
@@ -112,6 +114,8 @@ export class StartTells {
     const stamp = agent < topology.spawnBase ? 0 : childStampAt(words, doubles, at);
     const isOfEarlierChild = stamp !== 0 && stamp !== registry.childTag[agent] + 1;
     if (Frame.source(words, at) !== agent || isExpired || isOfEarlierChild) return;
+    // It will be a dead letter: see `later-messages.ts`.
+    if (!isOverflowed(entry) && deduplicator.hasHadEffects(agent, entry)) return;
     return attempt(() => ({ message: payloadReader.decodeAt(words, bytes, at) }));
   }
 }

@@ -147,6 +147,8 @@ export interface MeshMemory {
   readonly processorMs: SharedArrayBuffer;
   /** By row: its agent's open promises of `later` (Int32). */
   readonly openLaters: SharedArrayBuffer;
+  /** By row: the last cycle of its worker in which its agent has done or learned something that the disk must have (Float64). */
+  readonly markedIn: SharedArrayBuffer;
   /** By row: the messages for it that the mesh's stop has dropped (Int32). */
   readonly droppedAtStop: SharedArrayBuffer;
   /** By row: its worker's time for it in an operation, ms; 0 until measured. See `coordination/planning/worker-speed.ts`. */
@@ -223,6 +225,7 @@ export function createMemory(
     childNames: new SharedArrayBuffer(childNamesBytes(topology)),
     processorMs: new SharedArrayBuffer(topology.rows * Float64Array.BYTES_PER_ELEMENT),
     openLaters: new SharedArrayBuffer(topology.rows * Int32Array.BYTES_PER_ELEMENT),
+    markedIn: new SharedArrayBuffer(topology.rows * Float64Array.BYTES_PER_ELEMENT),
     droppedAtStop: new SharedArrayBuffer(topology.rows * Int32Array.BYTES_PER_ELEMENT),
     workMs: new SharedArrayBuffer(topology.rows * Float32Array.BYTES_PER_ELEMENT),
     heapBytes: new SharedArrayBuffer(threads * Float64Array.BYTES_PER_ELEMENT),
@@ -274,6 +277,7 @@ export interface ThreadView {
   readonly childNames: ChildNames;
   readonly processorMs: Float64Array;
   readonly openLaters: Int32Array;
+  readonly markedIn: Float64Array;
   readonly droppedAtStop: Int32Array;
   readonly workMs: Float32Array;
   readonly heapBytes: Float64Array;
@@ -331,6 +335,7 @@ export function viewMemory(plan: MeshPlan, thread: number, epoch: number): Threa
     childNames: new ChildNames(memory.childNames, topology),
     processorMs: new Float64Array(memory.processorMs),
     openLaters: new Int32Array(memory.openLaters),
+    markedIn: new Float64Array(memory.markedIn),
     droppedAtStop: new Int32Array(memory.droppedAtStop),
     workMs: new Float32Array(memory.workMs),
     heapBytes: new Float64Array(memory.heapBytes),

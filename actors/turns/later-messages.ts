@@ -3,8 +3,11 @@
  * a crash redelivers it. If the turn itself has changed the state or sent something, a repeat would do that twice. The
  * message then carries a record of that, and becomes a dead letter instead.
  */
+
+import type { Custody } from "../../mailbox/custody.ts";
 import { FrameFlag, frameFlags, isJournaledTell } from "../../mailbox/frame.ts";
-import { Count } from "../../mailbox/layout.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { Checkpoints } from "../cell/checkpoints.ts";
 import { watchState } from "../cell/lost-changes.ts";
@@ -14,6 +17,22 @@ import type { DeadLetterRouter } from "../messaging/dead-letter-router.ts";
 import { DeadLetterCode } from "../sending/dead-letter-code.ts";
 import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
 import type { ThreadContext } from "../thread/context.ts";
+
+/** In `hash` of such a message. No tell needs that field after its turn has begun. */
+const IN_LATER = 1;
+
+function markAsInLater({ words }: Custody, slot: number): void {
+  Frame.clearFlags(words, slot + SLOT_FRAME, FrameFlag.EMBARGOED);
+  Frame.setHash(words, slot + SLOT_FRAME, IN_LATER);
+}
+
+/** On a replacement worker: whether the promise of this message was open, so that it may have ended the worker. Call it once. */
+export function wasInLater({ words }: Custody, slot: number): boolean {
+  const at = slot + SLOT_FRAME;
+  if (!isJournaledTell(Frame.type(words, at)) || Frame.hash(words, at) !== IN_LATER) return false;
+  Frame.setHash(words, at, 0);
+  return true;
+}
 
 /** The collaborators of {@link LaterMessages}. */
 export interface LaterMessagesParts {
@@ -66,7 +85,10 @@ export class LaterMessages {
       return undefined;
     }
     const dropRecords = deduplicator.outlastTurn(cell);
+    const endAttempt = hooks.journal?.attempts?.outlastTurn(self);
+    markAsInLater(thread.view.custody, slot);
     return (isSaved) => {
+      endAttempt?.();
       // The next start has the message and its records.
       if (!isSaved && lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING) return;
       hooks.journal?.flush?.mark(self);

@@ -1,6 +1,7 @@
 import { abandonPredecessorLaters } from "../../actors/cell/open-laters.ts";
 import { DeadLetterCode } from "../../actors/sending/dead-letter-code.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
+import { wasInLater } from "../../actors/turns/later-messages.ts";
 import { isOver, NOT_STARTED, OFFLINE, STOPPED } from "../../coordination/registry/agent-state.ts";
 import { FLAG_LOST, rowsInUse } from "../../coordination/registry/registry.ts";
 import { isEmbargoed } from "../../mailbox/embargo.ts";
@@ -162,6 +163,7 @@ function findSuspects(
   // No turn has run yet, so these were open when the previous process ended.
   if (dispatcher.thread.counters.committed === 0)
     return new Set(messages.filter((slot) => words[slot + SLOT_DEATHS] > 0));
+  const inLater = new Set(messages.filter((slot) => wasInLater(custody, slot)));
   if (blameless) return new Set();
   const isSuspended = (slot: number): boolean => {
     const agent = custody.targetOf(slot);
@@ -169,7 +171,7 @@ function findSuspects(
     return registry.currentSinceMs[agent] > 0 && registry.currentMessage[agent] === sequence;
   };
   let suspects = messages.filter((slot) =>
-    current === 0 ? isSuspended(slot) : slot === control[CONTROL_CURRENT_SLOT],
+    current === 0 ? isSuspended(slot) || inLater.has(slot) : slot === control[CONTROL_CURRENT_SLOT],
   );
   const executing = suspects.find((slot) => current === 0 && custody.targetOf(slot) === traced - 1);
   if (executing !== undefined) {

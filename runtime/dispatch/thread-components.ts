@@ -150,6 +150,7 @@ export class ThreadComponents {
       outbox,
       inbox,
       payloadReader,
+      deduplicator,
       deathWatch,
       contextIntegrity,
       behaviorSwap,

@@ -99,10 +99,16 @@ export class AttemptFile implements AttemptHooks {
   }
 
   end(agent: number): void {
-    const open = this.#open.size > 0 ? this.#open.get(agent) : undefined;
-    if (open === undefined) return;
+    if (this.#open.size > 0) this.outlastTurn(agent)();
+  }
+
+  outlastTurn(agent: number): () => void {
+    const open = this.#open.get(agent);
     this.#open.delete(agent);
-    const { place, note } = open;
+    return () => open && this.#end(open);
+  }
+
+  #end({ place, note }: OpenAttempt): void {
     const { plan, nowMs } = this.#thread;
     const isTrial = note.lateDeaths >= TRIAL_DEATHS;
     if (isTrial) this.#lock.hold(nowMs + MAX_TRIAL_WRITE_MS);

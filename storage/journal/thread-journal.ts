@@ -203,6 +203,7 @@ export class ThreadJournal implements JournalHooks {
             thread,
             checkpoints,
             ring: this.#ring,
+            rings: this.#otherRings.toSpliced(view.thread, 0, this.#ring),
             control: this.#control,
             origin: this.origin,
             fits: (bytes) => this.#freeCells() >= this.#spareCells + 2 * cellsOf(bytes),

@@ -50,6 +50,8 @@ export interface WorkerFlushParts {
   readonly thread: ThreadContext;
   readonly checkpoints: Checkpoints;
   readonly ring: Ring;
+  /** The rings of all threads, by thread. */
+  readonly rings: readonly Ring[];
   /** The writer's shared status words. */
   readonly control: Int32Array;
   /** The origin of this worker's messages in the journal. */
@@ -88,7 +90,6 @@ export class WorkerFlush implements FlushHooks {
   /** The slots that have had a marked tell since the last flush, each once. */
   readonly #slots: number[] = [];
   readonly #isListed: Uint8Array;
-  /** By row: the last cycle in which the agent has done or learned something that the disk must have. */
   readonly #markedIn: Float64Array;
   /** A DONE entry in the making, and any entry on its way to the queue. */
   readonly #ends = entryMemory(new ArrayBuffer(ENTRY_BYTES + MAX_ENDS * ENTRY_ITEM_BYTES));
@@ -109,7 +110,7 @@ export class WorkerFlush implements FlushHooks {
     this.#entryFlags = FrameFlag.DURABLE | (thread.plan.hasNodes ? FrameFlag.PROVISIONAL : 0);
     this.#isListed = new Uint8Array((custody.words.length >> SLOT_SHIFT) + 1);
     this.#stateOf = new Uint8Array(topology.rows);
-    this.#markedIn = new Float64Array(topology.rows);
+    this.#markedIn = thread.view.markedIn;
   }
 
   /** True while something waits for a flush. */
@@ -143,6 +144,12 @@ export class WorkerFlush implements FlushHooks {
 
   isAheadOfDisk(agent: number): boolean {
     return this.#markedIn[agent] > this.#ring.syncedCycle;
+  }
+
+  inheritMark(agent: number, sender: number): void {
+    const thread = this.#thread.view.placement[sender];
+    if (thread > 0 && this.#markedIn[sender] > this.#parts.rings[thread].syncedCycle)
+      this.mark(agent);
   }
 
   /** Adds an agent's newest snapshot to the next flush. */
@@ -232,7 +239,8 @@ export class WorkerFlush implements FlushHooks {
       this.addIfWaiting(slot);
     }
     if (counters.committed === 0) return [...outgoing];
-    this.#markedIn.fill(counters.cycle, 0, view.topology.agents);
+    for (let row = 0; row < view.topology.agents; row++)
+      if (view.placement[row] === view.thread) this.#markedIn[row] = counters.cycle;
     this.#noteChange();
     this.request();
     const isEntry = (ref: MessageEntry): boolean =>

@@ -101,6 +101,8 @@ describe("no crash undoes a total that has reached the app", () => {
   const REPORTS = {
     "a tell": (ctx, total) => void ctx.tell("shop/relay", total),
     "a tell with options": (ctx, total) => void ctx.tell("shop/relay", total, { priority: 2 }),
+    "a volatile tell": (ctx, total) => void ctx.tell("shop/relay", total, { volatile: true }),
+    "an ask": (ctx, total) => ctx.ask("shop/relay", total),
   };
   // It passes the total on from a turn of its own.
   const relay = defineAgent({
@@ -224,6 +226,26 @@ describe("a message that is answered with later", () => {
       const restart = (mesh) => mesh.ask("shop/ledger", "fail").catch(() => {});
       expect(await interrupted(send, restart)).toEqual([{ begun: 0, cents: 0 }, [], ["failed"]]);
     });
+  });
+
+  test("does not keep restore from starting its loop again", async () => {
+    const begin = (state, ctx) => {
+      ctx.tell(ctx.self, "poll");
+      return state;
+    };
+    const poller = defineAgent({
+      ...stored({}, (state, _, ctx) => {
+        state.polls++;
+        return later(ctx.timers.sleep(3000).then(() => void ctx.tell(ctx.self, "poll")));
+      }),
+      init: (ctx) => begin({ polls: 0 }, ctx),
+      restore: begin,
+    });
+    const { mesh, read } = await start({ poller });
+    await mesh.advance(8000);
+    await mesh.crash();
+    await mesh.advance(8000);
+    expect(await read("poller")).toEqual({ polls: 6 });
   });
 
   test("is redelivered if it is its agent's first, and durable", async () => {

@@ -38,6 +38,29 @@ test("becomes poison, and the message that only waited behind it is handled", ()
   expect(JSON.parse(String(start(4).stdout))).toEqual([["good"], [["poison", "bad"]]]);
 });
 
+/** Its continuation ends the process or the worker, long after the turn is on disk. */
+const LATE_AGENT = `import { later, ready } from "${PACKAGE}";
+const END = { process: () => process.kill(process.pid, "SIGKILL"), worker: () => process.exit(1) };
+export default {
+  init: () => ({}),
+  receive: (_, file, ctx) => (file === "bad" ? later(ctx.timers.sleep(300).then(END[process.env.ENDS])) : ready([])),
+};`;
+
+test.each([
+  ["process", 4],
+  ["worker", 0],
+])("whose later ends the %s becomes poison", (ENDS, deaths) => {
+  const cwd = temporaryDirectory();
+  writeFileSync(join(cwd, "agent.mjs"), LATE_AGENT);
+  writeFileSync(join(cwd, "app.mjs"), APP);
+  const options = { cwd, env: { ...process.env, ENDS }, timeout: 60_000 };
+  const start = (number) => spawnSync(process.execPath, ["app.mjs", `${number}`], options);
+  let last = start(0);
+  for (let number = 1; number <= deaths && last.signal === "SIGKILL"; number++)
+    last = start(number);
+  expect(String(last.stdout), String(last.stderr)).toBe('[[],[["poison","bad"]]]\n');
+});
+
 /** Each upload goes to an intake, which passes it on to the decoder in its cluster. `STAGE` says which one dies of a bad upload. */
 const PIPELINE = `import { defineAgent, ready } from "${PACKAGE}";
 const stored = { snapshot: (state) => state, restore: (state) => state };
