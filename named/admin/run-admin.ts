@@ -91,6 +91,8 @@ export function runAdmin(parts: RunAdminParts): Runs {
   async function find(agent: string, id: string): Promise<RunRecord> {
     if (typeof agent !== "string" || !agent.includes(":"))
       throw new InvalidOptionError("agent", agent, "kind:key");
+    if (typeof id !== "string")
+      throw new InvalidOptionError("id", id, "the id of a run, as runs.list() gives it");
     outlineIn(kinds(), kindOfName(agent));
     await sync();
     const record = (await recordsOf(agent)).find((each) => each.id === id);

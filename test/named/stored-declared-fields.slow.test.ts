@@ -1,4 +1,6 @@
 // Renamed fields and removed kinds on real threads, with data directories that have a list of fields or none.
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { createMesh } from "../../dist/index.js";
 import { withStoppedDirectory } from "../../dist/runtime/named/stopped-directory.js";
@@ -65,6 +67,10 @@ test("refused starts neither run a call that is due nor use up its attempts", as
   await withStoppedDirectory(dataDir, kinds, (stopped) => stopped.import(lines, { replace: true }));
   for (let i = 0; i < 7; i++)
     await expect(start(dataDir, releaseModule(BALANCE))).rejects.toThrow(RENAMED);
+  const logFile = join(temporaryDirectory(), "log");
+  const logged = { log: "warn", logFile };
+  await expect(start(dataDir, releaseModule(BALANCE), logged)).rejects.toThrow(RENAMED);
+  expect(readFileSync(logFile, "utf8")).not.toContain("dropped");
   await using next = await start(dataDir, releaseModule(MOVED));
   const ada = next.get("account", "ada");
   await until("the call has run", async () => (await ada.get()).balance !== 10);
