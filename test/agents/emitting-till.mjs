@@ -10,6 +10,7 @@ export const till = defineAgent({
     }
     return refuses ? refuse("CLOSED", state.sales.join()) : ready(state.sales);
   },
+  stopped: (_state, ctx) => ctx.emit("closed", "closed"),
   snapshot: (state) => state,
   restore: (state) => state,
 });

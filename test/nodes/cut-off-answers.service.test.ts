@@ -39,7 +39,9 @@ test("answers, refusals, tasks and events wait for the shared store, and are voi
   await using one = nodes[0];
   await using two = nodes[1];
   const events = [];
-  two.on("emit", ({ value }) => events.push(value));
+  const closed = { one: 0, two: 0 };
+  two.on("emit", ({ name, value }) => (name === "sold" ? events.push(value) : closed.two++));
+  one.on("emit", ({ name }) => name === "closed" && closed.one++);
   const tillsOf = (node, name) => TILLS.filter((till) => node.nodes.hostOf(till) === name);
   const isShared = () => nodes.every((node) => tillsOf(node, "two").length === 2);
   await until("two tills on each node", isShared, PATIENCE_MS);
@@ -66,4 +68,13 @@ test("answers, refusals, tasks and events wait for the shared store, and are voi
   await two.ask(tillsOf(two, "two")[0], { sale: "after" }, PATIENT);
   await until("the next event", () => events.includes("after"));
   expect(events).toEqual(["before", "after"]);
+
+  // A graceful stop withholds nothing, also on the last node.
+  closed.two = 0;
+  await two.stop();
+  await until("the handover", () => tillsOf(one, "one").length === 4, PATIENCE_MS);
+  for (const each of TILLS) await one.ask(each, {}, PATIENT);
+  closed.one = 0;
+  await one.stop();
+  expect(closed).toEqual({ one: 4, two: 2 });
 }, 600_000);
