@@ -57,6 +57,8 @@ export interface SimulatedMeshOptions {
   readonly peers?: Peers;
   /** As for `createMesh`. */
   readonly schedules?: object;
+  /** Replaces the defaults. */
+  readonly limits?: Pick<MeshPlan, "supervision" | "bounds" | "maxDeliveries">;
 }
 
 /** A simulated mesh (main and workers, without load or faults) in a virtual time that it may share with others. */
@@ -72,6 +74,7 @@ export class SimulatedMesh extends SimulatedHost {
     const journal = disk && new SimulatedJournal(world, disk, options, () => this.isAlive);
     const plan = {
       ...planOf(parts, topology, [behavior], new Uint16Array(topology.agents)),
+      ...options.limits,
       ...(journal !== undefined && { journal: journal.plan, hasNodes }),
     };
     super({
