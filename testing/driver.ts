@@ -18,6 +18,8 @@ const STEPS_PER_MS = 1000;
 const LOOP_SHARE_MS = 10;
 /** How often a handler that awaits the outside is checked, in real ms. */
 const POLL_MS = 1;
+/** How long the clock waits for the runtime's own flush at a stop, however short `realWaitMs` is, in real ms. */
+const FLUSH_WAIT_MS = 5000;
 
 /** The dependencies of {@link startDriver}. */
 export interface DriverPorts {
@@ -173,8 +175,9 @@ export function startDriver(ports: DriverPorts): Driver {
     const nowMs = systemClock.nowMs();
     const known = outsideSinceMs;
     outsideSinceMs = new Map(keys.map((key) => [key, known.get(key) ?? nowMs]));
+    const patienceMs = process().isFlushing ? Math.max(realWaitMs, FLUSH_WAIT_MS) : realWaitMs;
     for (const sinceMs of outsideSinceMs.values())
-      if (nowMs - sinceMs < realWaitMs) return "recent";
+      if (nowMs - sinceMs < patienceMs) return "recent";
     return keys.length === 0 ? "none" : "old";
   }
 

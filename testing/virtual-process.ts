@@ -373,6 +373,14 @@ export class VirtualProcess
       this.main.tick();
   }
 
+  /** Whether a stopping worker has yet to notice that its states are written. It checks that in real time. */
+  get isFlushing(): boolean {
+    if (!this.#host.isAlive || this.#transition !== "stop" || this.#journal.isWriting) return false;
+    for (let thread = 1; thread <= this.#machine.settings.workers; thread++)
+      if (this.threads.dispatcherOf(thread)?.journal?.isWaiting === true) return true;
+    return false;
+  }
+
   /** A key for each wait that virtual time cannot end. */
   outsideWaits(): readonly string[] {
     // A turn may be waiting for this write.

@@ -52,10 +52,7 @@ export function programAgents(history: History, seen: Observations, hostOf: () =
     // An agent that forgets what it has stashed would otherwise never finish.
     const mayStash = history.all("turn", key).length < MAX_STASHES;
     if (message.beforeStash && mayStash && !state.stashed.includes(key)) {
-      finish(begin("before stash"), message.beforeStash, "return");
-      state.stashed.push(key);
-      ctx.timers.once(STASH_MS, "unstash");
-      return ctx.stash();
+      return finish(begin("before stash"), message.beforeStash, "return");
     }
     if (message.beforeLater) {
       finish(begin("before later"), message.beforeLater, "return");
@@ -119,6 +116,10 @@ export function programAgents(history: History, seen: Observations, hostOf: () =
       case "sleep":
         history.busyUntilMs = Math.max(history.busyUntilMs, history.nowMs() + step.ms);
         return ctx.timers.sleep(step.ms);
+      case "stash":
+        state.stashed.push(turn.key);
+        ctx.timers.once(STASH_MS, "unstash");
+        return ctx.stash();
       case "stop":
         return ctx.stop();
       case "spawn":

@@ -13,7 +13,7 @@ const MAX_DEPTH = 3;
 const ROUNDS = 4;
 
 export type Step =
-  | { do: "change" | "emit" | "stop" }
+  | { do: "change" | "emit" | "stash" | "stop" }
   | { do: "sleep"; ms: number }
   /** An ask is always awaited. */
   | { do: "send"; message: Message; awaitsReceipt?: boolean }
@@ -159,7 +159,7 @@ class MessageDraw {
     // Asks in a cycle across nodes end only by their timeout.
     else if (given.via === "ask" && depth > 0) message.limitMs = 500;
     const shape = chance.pick(["plain", "plain", "plain", "awaits", "awaits", "stash", "later"]);
-    if (shape === "stash") message.beforeStash = this.#lastSteps(depth, message);
+    if (shape === "stash") message.beforeStash = [...this.#lastSteps(depth, message), { do: "stash" }];
     if (shape === "later") message.beforeLater = [];
     if (shape === "later" || shape === "awaits") message.early = this.#earlySteps(depth);
     message.last = this.#lastSteps(depth, message, shape === "later");

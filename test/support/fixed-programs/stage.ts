@@ -38,6 +38,7 @@ export function settingsOf(program: Program, agent: object): TestSettings {
     tree: { site: { clusters, agents: Object.fromEntries(roles.map((role) => [role, 1])) } },
     supervision: { intensity: { maxRestarts: 1000 }, backoff: { maxMs: 100 } },
     maxDeliveries: 20,
+    realWaitMs: 0,
     ...(program.hasSmallMailboxes && { mailbox: { maxMessages: 6 } }),
   });
 }
