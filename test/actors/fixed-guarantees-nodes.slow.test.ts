@@ -1,5 +1,5 @@
 // The guarantees of fixed agents, over random programs on three nodes. `SEEDS`, `SEED` and `TRACE` work as for one node.
-import { drawProgram } from "../support/fixed-programs/program.ts";
+import { drawProgram } from "../support/fixed-programs/draw-program.ts";
 import { runProgram } from "../support/fixed-programs/run.ts";
 import { FAULTS_OF_NODES, severalNodes } from "../support/fixed-programs/several-nodes.ts";
 import { testInvariants } from "../support/fixed-programs/suite.ts";

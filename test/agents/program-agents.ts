@@ -23,11 +23,17 @@ export function optionsOf({ via, priority, durable, limitMs }: Message): object 
   return { priority, ...(durable && { durable }), ...limit };
 }
 
+/** A simulated worker can die before it has taken a handler's promise, whose code then still runs. */
+function handled(promise: Promise<unknown>): Promise<unknown> {
+  promise.catch(() => {});
+  return promise;
+}
+
 /** The roles of one process, which `hostOf` names. */
 export function programAgents(history: History, seen: Observations, hostOf: () => string): object {
   const { program } = history;
-  /** By process and ref: a name for each child, because a later process reuses the refs. */
-  const childNames = new Map<string, string>();
+  /** By process and ref: the name of each watched agent. A later process reuses the refs of children. */
+  const watchedNames = new Map<string, string>();
   let lives = 0;
 
   const start = ({ changes = [], stashed = [], begun = [] } = {}, ctx) => ({
@@ -56,10 +62,12 @@ export function programAgents(history: History, seen: Observations, hostOf: () =
     }
     if (message.beforeLater) {
       finish(begin("before later"), message.beforeLater, "return");
-      return later(awaitAndFinish(begin("continuation")));
+      return later(handled(awaitAndFinish(begin("continuation"))));
     }
     const run = begin("whole");
-    return message.early.length > 0 ? awaitAndFinish(run) : finish(run, message.last, message.ends);
+    return message.early.length > 0
+      ? handled(awaitAndFinish(run))
+      : finish(run, message.last, message.ends);
   }
 
   async function awaitAndFinish(run) {
@@ -120,6 +128,8 @@ export function programAgents(history: History, seen: Observations, hostOf: () =
         state.stashed.push(turn.key);
         ctx.timers.once(STASH_MS, "unstash");
         return ctx.stash();
+      case "watch":
+        return watch(run, ctx.ref(step.agent), step.agent);
       case "stop":
         return ctx.stop();
       case "spawn":
@@ -159,21 +169,24 @@ export function programAgents(history: History, seen: Observations, hostOf: () =
   function spawn(run, { message, notice }, isAtomic: boolean): void {
     const name = `child-${run.turn.seq}`;
     const ref = run.ctx.spawn(child, { name });
-    childNames.set(`${hostOf()} ${ref}`, name);
     watch(run, ref, name);
     if (notice) send(run, notice, isAtomic, { child: { ref, name, host: hostOf() } });
     send(run, message, isAtomic, { to: ref });
   }
 
   function watch({ turn, state, ctx }, ref, name: string): void {
+    watchedNames.set(`${hostOf()} ${ref}`, name);
     ctx.watch(ref);
-    const entry = history.note("watch", { turn, child: name });
+    const entry = history.note("watch", { turn, watched: name });
     seen.watches.push({ entry, isAlive: state.isAlive });
   }
 
   function signal(_, { type, actor }, ctx): void {
     if (type !== "terminated") return;
-    history.note("terminated", { agent: ctx.name, child: childNames.get(`${hostOf()} ${actor}`) });
+    history.note("terminated", {
+      agent: ctx.name,
+      watched: watchedNames.get(`${hostOf()} ${actor}`),
+    });
   }
 
   const plain = {
@@ -232,6 +245,7 @@ export function programAgents(history: History, seen: Observations, hostOf: () =
     }),
     storedCashier: defineAgent({ ...stored, ...cashier }),
     plain: defineAgent(plain),
+    mortal: defineAgent(plain),
     plainCashier: defineAgent({ ...plain, ...cashier }),
     storedPoller: defineAgent({ ...poller, snapshot: ({ polls }) => polls, restore: startPoller }),
     plainPoller: defineAgent(poller),

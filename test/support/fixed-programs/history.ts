@@ -68,7 +68,7 @@ export interface Output extends Stamp {
 export interface Watch extends Stamp {
   type: "watch";
   turn: Turn;
-  child: string;
+  watched: string;
   /** Whether the watcher's incarnation was still alive at the next rest. */
   hasLasted?: boolean;
 }
@@ -81,15 +81,12 @@ export type Entry =
   | Output
   | Watch
   | (Stamp & { type: "emit"; turn: Turn })
-  | (Stamp & { type: "terminated"; agent: string; child: string })
+  | (Stamp & { type: "terminated"; agent: string; watched: string })
   | (Stamp & { type: "letter"; key: string; reason: string })
   | (Stamp & { type: "fault"; kind: string; agent: string; host: string })
   /** At a rest: the loops of a poller, or the children that a parent's start hooks have left running. */
   | (Stamp & { type: "loops" | "children"; agent: string; count: number })
   | (Stamp & { type: "rest"; isReached: boolean });
-
-/** The faults that may undo turns which no answer or event has shown. */
-export const LOSSES = ["crash", "kill", "pause", "partition"];
 
 export class History {
   readonly program: Program;
@@ -141,7 +138,17 @@ export class History {
   }
 }
 
-export function append<Key, Value>(lists: Map<Key, Value[]>, key: Key, value: Value): void {
+function append<Key, Value>(lists: Map<Key, Value[]>, key: Key, value: Value): void {
   if (!lists.has(key)) lists.set(key, []);
   lists.get(key).push(value);
+}
+
+/** As `Map.groupBy`, which Node 20 lacks. */
+export function grouped<Key, Item>(
+  items: readonly Item[],
+  keyOf: (item: Item) => Key,
+): Map<Key, Item[]> {
+  const groups = new Map<Key, Item[]>();
+  for (const item of items) append(groups, keyOf(item), item);
+  return groups;
 }

@@ -8,7 +8,7 @@ import { FAILPOINTS } from "../../../testing/simulator/faults.ts";
 import type { SeededRandom } from "../../../testing/simulator/random.ts";
 import type { Threads } from "../../../testing/simulator/threads.ts";
 import type { History } from "./history.ts";
-import { PLAIN_ROLES, POLLER_ROLES, type Program, STORED_ROLES } from "./program.ts";
+import { MORTAL_ROLE, PLAIN_ROLES, POLLER_ROLES, type Program, STORED_ROLES } from "./program.ts";
 
 /** The app of one process. */
 export interface App extends Pick<Mesh, "tell" | "ask"> {
@@ -32,7 +32,7 @@ export interface Stage {
 /** The program's mesh. Its limits keep the many faults from causing quarantines, open breakers and poison. */
 export function settingsOf(program: Program, agent: object): TestSettings {
   const { seed, clusters, workers, checkpointMs } = program;
-  const roles = [...STORED_ROLES, ...PLAIN_ROLES, ...POLLER_ROLES];
+  const roles = [...STORED_ROLES, ...PLAIN_ROLES, ...POLLER_ROLES, MORTAL_ROLE];
   return readTestOptions({
     ...{ seed, workers, checkpointMs, agent, log: "silent" },
     tree: { site: { clusters, agents: Object.fromEntries(roles.map((role) => [role, 1])) } },

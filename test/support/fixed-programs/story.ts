@@ -48,9 +48,9 @@ function textOf(history: History, entry: Entry): string {
     case "answer":
       return `the app gets the ${entry.type} of ${turn}, which shows [${[...new Set(entry.shows)]}]`;
     case "watch":
-      return `${turn} watches ${entry.child}`;
+      return `${turn} watches ${entry.watched}`;
     case "terminated":
-      return `${entry.agent} gets terminated for ${entry.child}`;
+      return `${entry.agent} gets terminated for ${entry.watched}`;
     case "letter":
       return `${entry.key} becomes the dead letter ${entry.reason}`;
     case "fault":

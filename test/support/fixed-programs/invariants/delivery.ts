@@ -1,5 +1,5 @@
 // The invariants about how often a message takes effect.
-import { append, type History, type Send, type Turn } from "../history.ts";
+import { grouped, type History, type Send, type Turn } from "../history.ts";
 import type { Invariant, Verdict } from "./invariant.ts";
 import { meetsLoss, promisesOf, whyUndelivered } from "./promised.ts";
 
@@ -25,9 +25,8 @@ function checkExactlyOnce(history: History, { fail, saw }: Verdict, hazard, kind
     );
     if (turns.filter(({ part }) => part === "continuation").length > 1) saw("a later is open");
   }
-  const kept = new Map<string, Turn[]>();
-  for (const { turn } of [...history.states.values()].flat())
-    append(kept, `${turn.key} ${turn.part}`, turn);
+  const changed = [...history.states.values()].flat().map(({ turn }) => turn);
+  const kept = grouped(changed, ({ key, part }) => `${key} ${part}`);
   for (const [first, second] of kept.values()) {
     if (second === undefined || hazardOf(history, first.send) !== hazard) continue;
     // A node that is lost before it acknowledges an ordinary message gets it again.

@@ -1,33 +1,42 @@
 // The invariants about watches, and about what start hooks begin.
 import { SENSORS } from "../../../agents/program-agents.ts";
+import { grouped, type History, type Watch } from "../history.ts";
+import { LOSSES, MORTAL_ROLE, roleOf } from "../program.ts";
 import type { Invariant } from "./invariant.ts";
+
+/** Whether the watched agent must have ended while the watch was set. */
+function isDue(history: History, watch: Watch): boolean {
+  if (!watch.hasLasted || watch.turn.end.how !== "returned") return false;
+  if (roleOf(watch.watched) !== MORTAL_ROLE) return true;
+  // The start of a process starts a stopped agent again, and the loss of a node can undo its end.
+  const undoing = history.program.hasNodes ? LOSSES : ["crash", "stop"];
+  return history.faultsAround(watch, undoing).length === 0;
+}
 
 export const oneTerminated: Invariant = {
   name: "8: a watch gets one terminated, after the last message",
-  needs: ["terminated follows a message"],
+  needs: ["terminated follows a child's message", "terminated follows a fixed agent's message"],
   check(history, { fail, saw }) {
-    const watches = history.all("watch");
-    const isOf = (signal, { turn, child }) => signal.agent === turn.agent && signal.child === child;
-    for (const watch of watches) {
-      const isHeard = history.all("terminated").some((signal) => isOf(signal, watch));
-      if (watch.hasLasted && watch.turn.end.how === "returned" && !isHeard)
-        fail(`the watch of ${watch.child} gets no terminated`, watch);
-    }
-    for (const signal of history.all("terminated")) {
-      const { agent, child } = signal;
-      // A redelivered turn watches again.
-      const own = watches.filter((watch) => isOf(signal, watch) && watch.seq < signal.seq);
-      const isEarlier = (each) =>
-        each.agent === agent && each.child === child && each.seq < signal.seq;
-      if (history.all("terminated").filter(isEarlier).length >= own.length)
-        fail(`${agent} gets terminated for ${child} without a watch`, signal, ...own);
-      for (const { key, from, message } of history.all("send")) {
-        const [turn] = from === child && message.to === agent ? history.all("turn", key) : [];
-        if (turn === undefined) continue;
-        if (turn.seq < signal.seq) saw("terminated follows a message");
-        else fail(`terminated overtakes ${key}`, signal, turn, ...own);
+    const pairOf = ({ agent, turn, watched }) => `${agent ?? turn.agent} ${watched}`;
+    const signalsOf = grouped(history.all("terminated"), pairOf);
+    const watchesOf = grouped(history.all("watch"), pairOf);
+    for (const watch of history.all("watch"))
+      if (isDue(history, watch) && !signalsOf.has(pairOf(watch)))
+        fail(`the watch of ${watch.watched} gets no terminated`, watch);
+    const sendsOf = grouped(history.all("send"), ({ from, message }) => `${message.to} ${from}`);
+    for (const [pair, signals] of signalsOf)
+      for (const [earlier, signal] of signals.entries()) {
+        // A redelivered turn watches again.
+        const watches = watchesOf.get(pair)?.filter(({ seq }) => seq < signal.seq) ?? [];
+        if (earlier >= watches.length) fail("terminated comes without a watch", signal, ...watches);
+        const who = roleOf(signal.watched) === MORTAL_ROLE ? "a fixed agent" : "a child";
+        for (const send of sendsOf.get(pair) ?? []) {
+          const turn = history.all("turn", send.key).find((each) => each.send === send);
+          if (turn === undefined || send.seq > signal.seq) continue;
+          if (turn.seq < signal.seq) saw(`terminated follows ${who}'s message`);
+          else fail(`terminated overtakes ${send.key}`, signal, turn, ...watches);
+        }
       }
-    }
   },
 };
 

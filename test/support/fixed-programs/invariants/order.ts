@@ -1,6 +1,7 @@
 // The invariants about when a turn begins.
-import { append, type History, type Send, type Turn } from "../history.ts";
+import { grouped, type History, type Send, type Turn } from "../history.ts";
 import type { Invariant } from "./invariant.ts";
+import { meetsLoss } from "./promised.ts";
 
 /** Between nodes: the longest way of a message, and the error of a converted deadline, ms. */
 const TRANSIT_MS = 10;
@@ -13,11 +14,7 @@ const isReceive = (turn: Turn): boolean => turn.part !== "continuation";
 const firstTurnOf = (history: History, { key }: Send): Turn | undefined =>
   history.all("turn", key)[0];
 
-function groups<Item>(items: readonly Item[], keyOf: (item: Item) => string): Item[][] {
-  const found = new Map<string, Item[]>();
-  for (const item of items) append(found, keyOf(item), item);
-  return [...found.values()];
-}
+const groups = (items, keyOf) => [...grouped(items, keyOf).values()];
 
 export const oneAtATime: Invariant = {
   name: "1: one message at a time",
@@ -68,8 +65,11 @@ export const senderOrder: Invariant = {
       message.via !== "timer" &&
       (part === "whole" ? !message.beforeStash : part === "before later") &&
       (!message.durable || history.all("send", key).length === 1);
+    // A lost node may still run an agent that another node has taken over, and then these are two senders.
+    const mayBeSplit = (send) => history.program.hasNodes && meetsLoss(history, send);
+    const senderOf = (send) => (mayBeSplit(send) ? `${send.from} ${send.turn?.host}` : send.from);
     const channelOf = ({ send, agent, message }: Turn) =>
-      `${send.from} ${agent} ${message.priority}`;
+      `${senderOf(send)} ${agent} ${message.priority}`;
     const turns = history.all("turn").filter(isOrdered);
     // Each life of an agent must see the order, and so must the stored state that all its lives have made.
     const lives = groups(turns, (turn) => `${channelOf(turn)} ${turn.host} ${turn.life}`);
@@ -93,9 +93,8 @@ export const causalOrder: Invariant = {
   check(history, { fail, saw }) {
     // A tell that waits for room can be overtaken by another sender's.
     if (history.program.hasSmallMailboxes) return;
-    const tellsOf = new Map<Turn, Send[]>();
-    for (const send of history.all("send"))
-      if (send.message.via === "tell" && !send.message.durable) append(tellsOf, send.turn, send);
+    const isTell = ({ message }: Send) => message.via === "tell" && !message.durable;
+    const tellsOf = grouped(history.all("send").filter(isTell), ({ turn }) => turn);
     for (const effect of history.all("turn")) {
       if (effect !== firstTurnOf(history, effect.send)) continue;
       // Messages between nodes take different ways.

@@ -1,6 +1,6 @@
 // Which messages the mesh has promised to deliver, and whether it has.
-import { type History, LOSSES, type Send, type Turn } from "../history.ts";
-import { CHILD, changes, isStored } from "../program.ts";
+import type { History, Send, Turn } from "../history.ts";
+import { CHILD, changes, isStored, LOSSES } from "../program.ts";
 
 /** `always`: also across a crash. `while running`: across anything but the loss of a process. */
 export type Promised = "always" | "while running";
@@ -70,6 +70,8 @@ export function whyUndelivered(
   const excuses = {
     // A continuation also fails if another turn's failure ends its incarnation or replaces its state.
     failed: hasThrown || (isHeld && attempts.length > 0),
+    // A repeat would double what the turn had done before it returned `later`.
+    uncertain: message.beforeLater?.length > 0 && turns.length > 0,
     refused: message.ends === "refuse",
     expired: message.limitMs !== undefined || message.via === "ask",
     "dropped-oldest": message.priority === 0,
