@@ -427,9 +427,9 @@ export class VirtualProcess
     this.#transition = "stop";
     this.#devices?.hub.close();
     this.main.dispatcher.outbox.unsent.abandon();
-    await this.threads.stop();
+    const cutOff = await this.threads.stop();
     await journalStoppedWorkers(this.main.thread, {
-      cutOff: [],
+      cutOff,
       isFrozen: this.main.freezer.isPaused,
       pause: () => this.#journal.writeAll(),
     });

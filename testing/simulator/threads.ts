@@ -211,13 +211,24 @@ export class Threads implements WorkerHost {
     return nextMs;
   }
 
-  /** Stops the workers' agents as a stopping mesh does, and then the workers. */
-  async stop(): Promise<void> {
+  /** Stops the workers' agents as a stopping mesh does, and then the workers. Resolves to those that were dead. */
+  async stop(): Promise<number[]> {
+    // As in a real pool, no successor starts any more.
+    this.#isHalted = true;
     const workers = this.#threads.slice(1).filter(({ index }) => this.isUp(index));
     // They run no more cycles of their own.
     for (const thread of workers) thread.booting = true;
-    await Promise.all(workers.map(({ dispatcher }) => stopWorker(dispatcher as Dispatcher)));
+    const stopping = workers.map(({ dispatcher }) =>
+      stopWorker(dispatcher as Dispatcher).catch((error) => {
+        if (!(error instanceof ThreadDeath)) throw error;
+      }),
+    );
+    await Promise.all(stopping);
     this.halt();
+    return this.#threads
+      .slice(1)
+      .filter(({ control }) => Atomics.load(control, CONTROL_STATE) !== ThreadState.STOPPED)
+      .map(({ index }) => index);
   }
 
   /** Ends all workers at once and permanently, as the death of their process does. */
