@@ -24,7 +24,7 @@ export function oneNode(history: History, seen: Observations): Stage {
     reload: () => reload(mesh.threads, program.workers, moduleBehavior(settings)),
     crash() {
       processes++;
-      return mesh.crash({ downMs: chance.pick([0, 100]) });
+      return mesh.crash({ downMs: chance.pick([1, 100]) });
     },
     async stop() {
       await run.stop(chance.pick([0, 1, 30, 1000]));
