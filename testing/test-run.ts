@@ -371,6 +371,7 @@ export class TestRun {
           await this.#within(deadlineMs, process.named?.stop(deadlineMs));
       }
       await this.#within(STOP_GRACE_MS, process.stopWorkers());
+      await process.saveLeftovers();
       await driver.pass(STOP_GRACE_MS, () => process.isWritten);
     } finally {
       this.#calls.abandon(new MeshStoppedError());

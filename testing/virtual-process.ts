@@ -422,14 +422,20 @@ export class VirtualProcess
     this.#devices?.hub.beginStop();
   }
 
-  /** Stops the agents. The journal has their states once `isWritten`. */
+  /** Stops the agents. Call {@link saveLeftovers} next, also if this takes too long. */
   async stopWorkers(): Promise<void> {
     this.#transition = "stop";
     this.#devices?.hub.close();
     this.main.dispatcher.outbox.unsent.abandon();
-    const cutOff = await this.threads.stop();
+    await this.threads.stop();
+  }
+
+  /** Ends the workers, and journals what they have left. The journal has it all once `isWritten`. */
+  async saveLeftovers(): Promise<void> {
+    if (!this.#host.isAlive) return;
+    this.threads.halt();
     await journalStoppedWorkers(this.main.thread, {
-      cutOff,
+      cutOff: this.threads.cutOff,
       isFrozen: this.main.freezer.isPaused,
       pause: () => this.#journal.writeAll(),
     });

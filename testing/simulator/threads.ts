@@ -211,8 +211,8 @@ export class Threads implements WorkerHost {
     return nextMs;
   }
 
-  /** Stops the workers' agents as a stopping mesh does, and then the workers. Resolves to those that were dead. */
-  async stop(): Promise<number[]> {
+  /** Stops the workers' agents as a stopping mesh does, and then the workers. */
+  async stop(): Promise<void> {
     // As in a real pool, no successor starts any more.
     this.#isHalted = true;
     const workers = this.#threads.slice(1).filter(({ index }) => this.isUp(index));
@@ -225,6 +225,10 @@ export class Threads implements WorkerHost {
     );
     await Promise.all(stopping);
     this.halt();
+  }
+
+  /** The workers that have not finished a {@link stop}. */
+  get cutOff(): number[] {
     return this.#threads
       .slice(1)
       .filter(({ control }) => Atomics.load(control, CONTROL_STATE) !== ThreadState.STOPPED)
