@@ -61,6 +61,9 @@ export function whyUndelivered(
   const isChange = part !== "before later" && changes(message.last);
   const isDone = (turn) => (isChange ? history.stands(turn) : turn.end?.how === "returned");
   if (attempts.some(isDone)) return undefined;
+  // A promise that gives up at the deadline has settled too.
+  const hasGivenUp = ({ end }) => end?.how === "threw" && message.limitMs !== undefined;
+  if (isHeld && attempts.some(hasGivenUp)) return undefined;
 
   const hasThrown = turns.some(
     (turn) => turn.end?.how === "threw" || isEndedByRestart(history, turn),
