@@ -57,9 +57,10 @@ export class MessageDraw {
     if (isOneTurn) report.last.push({ do: "change" });
     let message = report;
     for (let hops = 1 + chance.below(2); hops > 0; hops--) {
-      const via = chance.pick(["tell", "tell", "tell", "ask"]);
+      const via = chance.pick(["tell", "tell", "tell", "ask", "timer"]);
       const isKept = message.isKept || changes(message.last);
-      const next = this.#bare({ via, isKept, ...(via === "ask" && { limitMs: ASK_MS }) });
+      const ways = { ask: { limitMs: ASK_MS }, timer: { limitMs: 5, to: message.to } };
+      const next = this.#bare({ via, isKept, ...ways[via] });
       (via === "ask" ? message.early : message.last).push({ do: "send", message: next });
       message = next;
     }

@@ -12,7 +12,8 @@ export function storyOf(history: History, involved: readonly Entry[]): string {
   const periods = new Set(involved.map(({ period }) => period));
   const isTold = (entry) =>
     involved.includes(entry) ||
-    keys.has(entry.key ?? entry.turn?.key) ||
+    keys.has(entry.key) ||
+    keys.has(entry.turn?.key) ||
     (entry.type === "fault" && periods.has(entry.period));
   const lines = history.entries.filter(isTold).map((entry) => lineOf(history, entry));
   if (lines.length > MAX_LINES) lines.splice(MAX_LINES / 2, lines.length - MAX_LINES, "  …");

@@ -1,7 +1,7 @@
 // The invariants about how often a message takes effect.
 import { grouped, type History, type Send, type Turn } from "../history.ts";
 import type { Invariant, Verdict } from "./invariant.ts";
-import { meetsLoss, promisesOf, whyUndelivered } from "./promised.ts";
+import { mayRepeat, meetsLoss, promisesOf, whyUndelivered } from "./promised.ts";
 
 /** The worst fault that a message has met, which decides the guarantee that covers it. */
 function hazardOf(history: History, send: Send): "loss" | "stop" | "worker" {
@@ -29,8 +29,7 @@ function checkExactlyOnce(history: History, { fail, saw }: Verdict, hazard, kind
   const kept = grouped(changed, ({ key, part }) => `${key} ${part}`);
   for (const [first, second] of kept.values()) {
     if (second === undefined || hazardOf(history, first.send) !== hazard) continue;
-    // A node that is lost before it acknowledges an ordinary message gets it again.
-    if (hazard === "loss" && history.program.hasNodes && !first.message.isKept) continue;
+    if (mayRepeat(history, first.send)) continue;
     fail(`${first.key} changes the state twice`, first, second);
   }
 }

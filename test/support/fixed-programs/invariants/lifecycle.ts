@@ -3,6 +3,7 @@ import { SENSORS } from "../../../agents/program-agents.ts";
 import { grouped, type History, type Watch } from "../history.ts";
 import { LOSSES, MORTAL_ROLE, roleOf } from "../program.ts";
 import type { Invariant } from "./invariant.ts";
+import { mayBeSplit } from "./promised.ts";
 
 /** Whether the watched agent must have ended while the watch was set. */
 function isDue(history: History, watch: Watch): boolean {
@@ -33,6 +34,10 @@ export const oneTerminated: Invariant = {
         for (const send of sendsOf.get(pair) ?? []) {
           const turn = history.all("turn", send.key).find((each) => each.send === send);
           if (turn === undefined || send.seq > signal.seq) continue;
+          // The loss of a node has undone that end, and the signal is for the end on the next node.
+          const isOtherEnd = (each) => each.host !== send.turn.host && each.seq < signal.seq;
+          if (mayBeSplit(history, send) && history.all("turn", send.turn.key).some(isOtherEnd))
+            continue;
           if (turn.seq < signal.seq) saw(`terminated follows ${who}'s message`);
           else fail(`terminated overtakes ${send.key}`, signal, turn, ...watches);
         }

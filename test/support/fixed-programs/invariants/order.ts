@@ -1,12 +1,16 @@
 // The invariants about when a turn begins.
 import { grouped, type History, type Send, type Turn } from "../history.ts";
+import { LOSSES } from "../program.ts";
 import type { Invariant } from "./invariant.ts";
-import { meetsLoss } from "./promised.ts";
+import { mayBeSplit, mayRepeat } from "./promised.ts";
 
 /** Between nodes: the longest way of a message, and the error of a converted deadline, ms. */
 const TRANSIT_MS = 10;
 /** The longest delay of a turn because its agent's sends overflow, with a restart's pause and a slow write, ms. */
 const SLOWED_MS = 1000 + 400;
+
+/** The faults after which sectors may move between nodes. */
+const MOVES = [...LOSSES, "stop"];
 
 const isReceive = (turn: Turn): boolean => turn.part !== "continuation";
 
@@ -65,9 +69,8 @@ export const senderOrder: Invariant = {
       message.via !== "timer" &&
       (part === "whole" ? !message.beforeStash : part === "before later") &&
       (!message.durable || history.all("send", key).length === 1);
-    // A lost node may still run an agent that another node has taken over, and then these are two senders.
-    const mayBeSplit = (send) => history.program.hasNodes && meetsLoss(history, send);
-    const senderOf = (send) => (mayBeSplit(send) ? `${send.from} ${send.turn?.host}` : send.from);
+    const senderOf = (send) =>
+      mayBeSplit(history, send) ? `${send.from} ${send.turn?.host}` : send.from;
     const channelOf = ({ send, agent, message }: Turn) =>
       `${senderOf(send)} ${agent} ${message.priority}`;
     const turns = history.all("turn").filter(isOrdered);
@@ -77,6 +80,8 @@ export const senderOrder: Invariant = {
     for (const channel of [...lives, ...groups(kept.filter(isOrdered), channelOf)])
       for (const [i, second] of channel.slice(1).entries()) {
         const first = channel[i];
+        if (mayRepeat(history, second.send) && second !== firstTurnOf(history, second.send))
+          continue;
         if (first.send.seq > second.send.seq)
           fail(`${first.key} overtakes ${second.key}`, first, second);
         if (second.send.seq > first.seq) continue;
@@ -104,11 +109,7 @@ export const causalOrder: Invariant = {
           if (tell.seq >= cause.seq || to !== effect.agent) continue;
           const told = history.all("turn", tell.key).find(({ send }) => send === tell);
           if (told?.host !== effect.host || priority < effect.message.priority) continue;
-          if (
-            history.faultsAround(tell, ["kill", "pause", "partition", "stop"]).length > 0 &&
-            history.program.hasNodes
-          )
-            continue;
+          if (history.program.hasNodes && history.faultsAround(tell, MOVES).length > 0) continue;
           if (cause.message.via === "ask" && cause !== effect.send && history.states.has(tell.from))
             saw("a stored agent's ask causes a message to the receiver of its tell");
           if (effect.seq < told.seq) fail(`${effect.key} overtakes ${tell.key}`, effect, told);

@@ -1,6 +1,6 @@
 // Which messages the mesh has promised to deliver, and whether it has.
 import type { History, Send, Turn } from "../history.ts";
-import { CHILD, changes, isStored, LOSSES } from "../program.ts";
+import { CHILD, changes, isStored, LOSSES, type Message } from "../program.ts";
 
 /** `always`: also across a crash. `while running`: across anything but the loss of a process. */
 export type Promised = "always" | "while running";
@@ -41,9 +41,24 @@ export function meetsLoss(history: History, send: Send): boolean {
   return losses.some(({ seq }) => history.program.hasNodes || seq > send.seq);
 }
 
+/** Whether a lost node may have continued to run an agent that another node had taken over. */
+export function mayBeSplit(history: History, send: Send): boolean {
+  return history.program.hasNodes && meetsLoss(history, send);
+}
+
+/** Whether the manual lets the message be handled twice: it is neither durable nor marked, and a node was lost. */
+export function mayRepeat(history: History, send: Send): boolean {
+  return !send.message.isKept && mayBeSplit(history, send);
+}
+
 function isEndedByRestart(history: History, turn: Turn): boolean {
   const restarts = history.faultsAround(turn, ["restart"]);
   return turn.end?.how === "interrupted" && restarts.some(({ agent }) => agent === turn.agent);
+}
+
+/** A continuation's first step still runs in the turn. */
+function hasEffectsBeforeLater({ beforeLater, early }: Message): boolean {
+  return beforeLater.length > 0 || early[0].do === "send";
 }
 
 /** Why the message does not count as delivered; undefined if it does. */
@@ -74,7 +89,7 @@ export function whyUndelivered(
     // A continuation also fails if another turn's failure ends its incarnation or replaces its state.
     failed: hasThrown || (isHeld && attempts.length > 0),
     // A repeat would double what the turn had done before it returned `later`.
-    uncertain: message.beforeLater?.length > 0 && turns.length > 0,
+    uncertain: isHeld && turns.length > 0 && hasEffectsBeforeLater(message),
     refused: message.ends === "refuse",
     expired: message.limitMs !== undefined || message.via === "ask",
     "dropped-oldest": message.priority === 0,

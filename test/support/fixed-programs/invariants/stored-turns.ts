@@ -1,11 +1,16 @@
 // The invariants about what a turn of a stored agent lets others see.
 import type { History, Turn } from "../history.ts";
-import { isStored } from "../program.ts";
+import { isStored, LOSSES } from "../program.ts";
 import type { Invariant } from "./invariant.ts";
+import { mayRepeat } from "./promised.ts";
 
-/** Whether the turn's change was lost, and no other attempt has made up for it. */
-function isNeverRedone(history: History, { key, part }: Turn): boolean {
-  return !history.all("turn", key).some((turn) => turn.part === part && history.stands(turn));
+/** Whether another attempt at the turn's message may have taken effect. */
+function isRedone(history: History, turn: Turn): boolean {
+  const hasEffect = (other) =>
+    other.change ? history.stands(other) : other.end?.how === "returned";
+  return history
+    .all("turn", turn.key)
+    .some((other) => other.part === turn.part && hasEffect(other));
 }
 
 export const allOrNothing: Invariant = {
@@ -38,8 +43,10 @@ export const allOrNothing: Invariant = {
         saw(hasFailed ? "a turn that has sent throws" : "a fault undoes a turn that has sent");
       if (event) fail(`turn ${turn.seq} is undone, and its event arrives`, event);
       for (const send of own) {
-        // A durable tell does not say which attempt has sent it.
-        if (send.message.durable && !(turn.change && isNeverRedone(history, turn))) continue;
+        // A durable tell does not say which attempt has sent it, and after the loss of a node both may count.
+        const isAmbiguous =
+          history.all("send", send.key).length > 1 || mayRepeat(history, turn.send);
+        if (send.message.durable && isAmbiguous && isRedone(history, turn)) continue;
         // A crash may undo a turn together with the turns that its tells have begun.
         const isEffect = (each) => each.send === send && (hasFailed || history.stands(each));
         const effect = history.all("turn", send.key).find(isEffect);
@@ -64,11 +71,7 @@ export const shownIsStored: Invariant = {
         .find((change) => !history.stands(change.turn));
       if (undone)
         fail(`an ${type} shows the change ${undone.seq}, which is undone`, output, undone);
-      if (
-        shows.length === 0 ||
-        history.faultsAround(output, ["crash", "kill", "pause", "partition"]).length === 0
-      )
-        continue;
+      if (shows.length === 0 || history.faultsAround(output, LOSSES).length === 0) continue;
       saw(`an ${type} precedes a loss`);
       const sender = turn.send.turn;
       if (!isStored(turn.agent) && sender && isStored(sender.agent) && sender.change === undefined)
