@@ -10,9 +10,9 @@ import { lineOf, storyOf } from "./story.ts";
 
 const INVARIANTS: Invariant[] = [order, delivery, storedTurns, lifecycle].flatMap(Object.values);
 /** The failing seeds of one invariant that get a story, and those that are listed. */
-const MAX_STORIES = Number(process.env.STORIES ?? 2);
+const MAX_STORIES = 2;
 const MAX_LISTED = 20;
-const MAX_MS_PER_SEED = 10_000;
+const MAX_MS_PER_SEED = 5000;
 
 /** `usualSeeds` is the number of seeds unless `SEEDS` is set. Fewer need not produce every situation. */
 export function testInvariants(usualSeeds: number, run: (seed: number) => Promise<History>): void {
@@ -21,6 +21,9 @@ export function testInvariants(usualSeeds: number, run: (seed: number) => Promis
   /** By seed: the first violation. By situation: its count. */
   const results = INVARIANTS.map((invariant) => ({ invariant, failures: new Map(), seen: {} }));
   const errors: string[] = [];
+  // Further seeds run while a situation is missing, so that no choice of `SEED` fails by bad luck.
+  const maxCount = count < usualSeeds ? count : Math.max(count, 10 * usualSeeds);
+  let ran = 0;
 
   function check(history: History): void {
     const { seed } = history.program;
@@ -38,24 +41,29 @@ export function testInvariants(usualSeeds: number, run: (seed: number) => Promis
       });
   }
 
-  beforeAll(async () => {
-    for (let seed = firstSeed; seed < firstSeed + count; seed++)
-      await run(seed).then(check, (error) => errors.push(`seed ${seed}: ${error.stack}`));
-  }, count * MAX_MS_PER_SEED);
+  const missingOf = ({ invariant, seen }) => invariant.needs.filter((need) => !seen[need]);
+  const isEnough = (): boolean =>
+    ran >= maxCount || (ran >= count && results.flatMap(missingOf).length === 0);
+
+  beforeAll(
+    async () => {
+      while (!isEnough()) {
+        const seed = firstSeed + ran++;
+        await run(seed).then(check, (error) => errors.push(`seed ${seed}: ${error.stack}`));
+      }
+    },
+    maxCount * MAX_MS_PER_SEED + 60_000,
+  );
 
   test("each program runs to its end", () => expect(errors).toEqual([]));
 
-  for (const { invariant, failures, seen } of results)
-    test(invariant.name, () => {
-      if (failures.size > 0) {
-        const seeds = [...failures.keys()].slice(0, MAX_LISTED).join(", ");
-        const stories = [...failures.values()].slice(0, MAX_STORIES);
-        expect.fail([`${failures.size} of ${count} seeds fail: ${seeds}`, ...stories].join("\n\n"));
-      }
-      if (count >= usualSeeds)
-        expect(
-          invariant.needs.filter((need) => !seen[need]),
-          "never happened",
-        ).toEqual([]);
+  for (const result of results)
+    test(result.invariant.name, () => {
+      const { failures } = result;
+      const seeds = [...failures.keys()].slice(0, MAX_LISTED).join(", ");
+      const stories = [...failures.values()].slice(0, MAX_STORIES);
+      if (failures.size > 0)
+        expect.fail([`${failures.size} of ${ran} seeds fail: ${seeds}`, ...stories].join("\n\n"));
+      if (count >= usualSeeds) expect(missingOf(result), "situations that no seed has").toEqual([]);
     });
 }
