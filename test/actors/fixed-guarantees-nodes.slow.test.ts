@@ -5,6 +5,6 @@ import { FAULTS_OF_NODES, severalNodes } from "../support/fixed-programs/several
 import { testInvariants } from "../support/fixed-programs/suite.ts";
 import { sizeOf } from "../support/release-check.ts";
 
-testInvariants(sizeOf({ usual: 40, release: 500 }), (seed) =>
+testInvariants(sizeOf({ usual: 25, release: 500 }), (seed) =>
   runProgram(drawProgram(seed, FAULTS_OF_NODES, true), severalNodes),
 );

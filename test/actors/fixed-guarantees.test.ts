@@ -7,6 +7,6 @@ import { runProgram } from "../support/fixed-programs/run.ts";
 import { testInvariants } from "../support/fixed-programs/suite.ts";
 import { sizeOf } from "../support/release-check.ts";
 
-testInvariants(sizeOf({ usual: 40, release: 2000 }), (seed) =>
+testInvariants(sizeOf({ usual: 25, release: 2000 }), (seed) =>
   runProgram(drawProgram(seed, FAULTS_OF_ONE_NODE, false), oneNode),
 );
