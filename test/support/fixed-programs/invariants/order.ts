@@ -69,8 +69,9 @@ export const senderOrder: Invariant = {
       message.via !== "timer" &&
       (part === "whole" ? !message.beforeStash : part === "before later") &&
       (!message.durable || history.all("send", key).length === 1);
+    // The copy of an agent that a lost node has run is a second sender, also after that node has rejoined.
     const senderOf = (send) =>
-      mayBeSplit(history, send) ? `${send.from} ${send.turn?.host}` : send.from;
+      mayBeSplit(history, send) ? `${send.from} ${send.turn?.host} ${send.turn?.life}` : send.from;
     const channelOf = ({ send, agent, message }: Turn) =>
       `${senderOf(send)} ${agent} ${message.priority}`;
     const turns = history.all("turn").filter(isOrdered);
