@@ -373,6 +373,14 @@ export class VirtualProcess
       this.main.tick();
   }
 
+  /** Whether a stopping worker has yet to notice that its states are written. It checks that in real time. */
+  get isFlushing(): boolean {
+    if (!this.#host.isAlive || this.#transition !== "stop" || this.#journal.isWriting) return false;
+    for (let thread = 1; thread <= this.#machine.settings.workers; thread++)
+      if (this.threads.dispatcherOf(thread)?.journal?.isWaiting === true) return true;
+    return false;
+  }
+
   /** A key for each wait that virtual time cannot end. */
   outsideWaits(): readonly string[] {
     // A turn may be waiting for this write.
@@ -414,14 +422,20 @@ export class VirtualProcess
     this.#devices?.hub.beginStop();
   }
 
-  /** Stops the agents. The journal has their states once `isWritten`. */
+  /** Stops the agents. Call {@link saveLeftovers} next, also if this takes too long. */
   async stopWorkers(): Promise<void> {
     this.#transition = "stop";
     this.#devices?.hub.close();
     this.main.dispatcher.outbox.unsent.abandon();
     await this.threads.stop();
+  }
+
+  /** Ends the workers, and journals what they have left. The journal has it all once `isWritten`. */
+  async saveLeftovers(): Promise<void> {
+    if (!this.#host.isAlive) return;
+    this.threads.halt();
     await journalStoppedWorkers(this.main.thread, {
-      cutOff: [],
+      cutOff: this.threads.cutOff,
       isFrozen: this.main.freezer.isPaused,
       pause: () => this.#journal.writeAll(),
     });
