@@ -1,6 +1,8 @@
 // The journal's size, with segments of 4 KiB. Sizes that are fixed in bytes elsewhere count in segments here.
+
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import { JOURNAL_RETAINS } from "../../mailbox/layout.ts";
 import { foundIn, JournalHarness } from "../../test/support/journal-desk.ts";
 import { recoverJournal } from "./journal-recovery.ts";
@@ -95,6 +97,15 @@ test("a node that is cut off keeps its latest segments, also dead ones", () => {
   finishBacklog(harness);
   harness.pump();
   expect(harness.files.list().length).toBeGreaterThan(32);
+});
+
+test("a node keeps its last batches, however large they are", () => {
+  const harness = new JournalHarness(undefined, SEGMENT_BYTES, 2, createTopology({ sectors: 1 }));
+  for (let round = 0; round < 10; round++) {
+    changeStates(harness, 1, round, 10 * SEGMENT_BYTES);
+    harness.pump();
+  }
+  expect(harness.files.list()).toHaveLength(4);
 });
 
 test("comes to rest if what it has to rewrite is mostly outcomes and shapes", () => {

@@ -171,7 +171,10 @@ export class JournalCompactor {
     const { control, segmentBytes } = this.#ports;
     if (Atomics.load(control, JOURNAL_RETAINS) === 1)
       return closed - oldest >= MIN_SEGMENTS + RETAINED_SEGMENTS;
-    return this.#isForced(oldest) || this.#sizeOf(oldest, closed) >= MIN_SEGMENTS * segmentBytes;
+    if (this.#isForced(oldest)) return true;
+    // A node reads its last batches again when its copy lacks them, so it keeps those however large they are.
+    if (this.#finished !== undefined) return closed - oldest >= MIN_SEGMENTS;
+    return this.#sizeOf(oldest, closed) >= MIN_SEGMENTS * segmentBytes;
   }
 
   /** Whether the segments from `oldest` on, with `moreBytes`, are worth rewriting live entries for. */

@@ -282,7 +282,8 @@ test("a suspected node's log is prefetched, so only newer entries are read later
 });
 
 test("a segment that is compacted while half copied is not in what a successor reads", async () => {
-  const desk = new JournalHarness(undefined, 1);
+  // Each batch fills a segment.
+  const desk = new JournalHarness(undefined, 200);
   for (const sequence of [1, 2]) {
     desk.accept(0, sequence);
     desk.publish(0);
