@@ -56,11 +56,6 @@ export class MessageContext implements ActorContext {
     }
   }
 
-  /** A message must not overtake those that the suspended turn has staged for its target. */
-  #keepOrder(target: Target): void {
-    if (this.#isBesideTurn) this.#cell.host.sendStagedTo(this.#cell, target);
-  }
-
   /** What a continuation sends must not outlast the change that it reports. */
   #assertChangesKept(): void {
     if (this.later?.hasChangedOldState?.() === true) throw lostChangeError(this.#cell);
@@ -136,12 +131,10 @@ export class MessageContext implements ActorContext {
     const isOfHook = this === this.#cell.context && this.#cell.isLoading;
     if (isOfHook && this.#cell.host.repeatsOwnTell(this.#cell, target, message)) return ACCEPTED;
     this.#assertChangesKept();
-    this.#keepOrder(target);
     return this.#asOwn((cell) => cell.tell(target, message, options));
   }
 
   ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>> {
-    this.#keepOrder(target);
     return this.#asOwn((cell) => cell.ask(target, message, options));
   }
 

@@ -27,7 +27,7 @@ export class OriginWaits {
   readonly #thread: ThreadContext;
   readonly #journal: Pick<JournalHooks, "onDisk" | "includeOtherThreads">;
   readonly #byCode = new WeakMap<object, Reader>();
-  /** The closures of one piece of code share what is known, because `ctx.become` may get a new one in each turn. */
+  /** The handlers of `ctx.become`, which may get a new closure in each turn. */
   readonly #byText = new Map<string, Reader>();
   /** The messages below this rank are on disk, with all that led to them. */
   #safeRank = 0;
@@ -83,11 +83,11 @@ export class OriginWaits {
     if (known !== undefined) return known;
     const functions = [code, ...Object.values(code)].filter((each) => typeof each === "function");
     const text = functions.join();
-    const reader = this.#byText.get(text) ?? {
-      namesId: text.includes("originId"),
-      readsId: undefined,
-    };
-    if (this.#byText.size < MAX_TEXTS) this.#byText.set(text, reader);
+    // Other handlers may have one text and different code, because a wrapper has made them.
+    const isShared = typeof code === "function" && "receive" in code;
+    const shared = isShared ? this.#byText.get(text) : undefined;
+    const reader = shared ?? { namesId: text.includes("originId"), readsId: undefined };
+    if (isShared && this.#byText.size < MAX_TEXTS) this.#byText.set(text, reader);
     this.#byCode.set(code, reader);
     return reader;
   }

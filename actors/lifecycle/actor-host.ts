@@ -146,10 +146,6 @@ export class ActorHost implements CellHost {
     return this.#parts.lifecycle.startTells.isRepeat(cell, this.copyOf(message));
   }
 
-  sendStagedTo(cell: AgentCell, target: number | string): void {
-    this.#outbox.unsent.sendStagedTo(cell, resolve(this.thread, this.#targetOf(cell, target)));
-  }
-
   #send(
     cell: AgentCell,
     target: number | string,

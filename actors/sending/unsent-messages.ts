@@ -109,9 +109,9 @@ export class UnsentMessages implements TimerTarget {
 
   /**
    * Stages the prepared message with its turn. Whether it is rejected or dropped is decided now, because the handler may
-   * look at the receipt. A dead letter is staged too: it could be replayed.
+   * look at the receipt. A dead letter is staged too: it could be replayed. `turn` is undefined if another `ctx` sends it.
    */
-  stage(length: number, cell: AgentCell, turn: TurnSends, bar: number): Receipt {
+  stage(length: number, cell: AgentCell, turn: TurnSends | undefined, bar: number): Receipt {
     const header = this.#prepared.header;
     if (bar < 0) traceSend(this.#thread, header.source, header.target, cell.slot);
     const waits = this.holdsBack;
@@ -135,7 +135,7 @@ export class UnsentMessages implements TimerTarget {
     const entry = this.#entryOf(length, this.#prepared.queue, receipt, cell);
     entry.isAdmitted = overflow === undefined;
     this.#deliveryMode.waits(entry);
-    if (header.kind === FrameKind.TELL) entry.turn = turn;
+    entry.turn = header.kind === FrameKind.TELL ? turn : undefined;
     if (overflow === "dropped") entry.barred = code;
     const target = overflow === "dropped" ? undefined : header.target;
     const release = (areDropped: boolean): void => this.#sendStaged(entry, cell, areDropped);
@@ -155,11 +155,6 @@ export class UnsentMessages implements TimerTarget {
     if (this.#suspended.at(-1) === cell) return;
     this.#suspended.push(cell);
     this.#scheduleFlush();
-  }
-
-  /** Sends the tells that a suspended turn has staged, if one of them is for `target`. */
-  sendStagedTo(cell: AgentCell, target: number): void {
-    if (this.#staged.hasTellFor(cell, target)) this.#sendBeforeWait(cell);
   }
 
   /**
@@ -191,9 +186,9 @@ export class UnsentMessages implements TimerTarget {
     this.#staged.sendBeforeWait(cell);
   }
 
-  /** An ask is never taken back. A message that does not fit waits like any other send. */
+  /** Only the turn's own tells are taken back. A message that does not fit waits like any other send. */
   #sendStaged(entry: WaitingSend, cell: AgentCell, areTellsDropped: boolean): void {
-    if (areTellsDropped && entry.header.kind === FrameKind.TELL) {
+    if (areTellsDropped && entry.turn !== undefined) {
       entry.receipt?.settle("dropped");
       return;
     }

@@ -8,6 +8,11 @@ const EPOCHS = 2 ** 30;
 
 /** Sequence numbers in a block. Each epoch has one, so that no number repeats while its message is in flight. */
 export const SEQUENCES_AN_EPOCH: number = 2 ** 36;
+/**
+ * Threads begin this far apart in a block. Records name a message by its number and its time, and a virtual clock gives
+ * the messages of two threads the same time.
+ */
+export const THREAD_SEQUENCES: number = 2 ** 26;
 /** Blocks begin below 2⁵², which leaves as many numbers again to a thread that outgrows its block. */
 const SEQUENCE_BLOCKS = 2 ** 16;
 

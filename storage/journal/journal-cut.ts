@@ -37,7 +37,7 @@ export function resumedCut(
   nowMs: number,
 ): ResumedCut {
   const { topology } = mesh as JournalMesh;
-  const { rows, agents, named, orchestrator } = createTopology(topology);
+  const { rows, agents, named, orchestrator, spawnBase } = createTopology(topology);
   // Calls of named agents are addressed to coordinators.
   const targets = named > 0 ? orchestrator : agents;
   const ofChildren: CutDeadLetter[] = [];
@@ -50,8 +50,13 @@ export function resumedCut(
       const shiftMs = offsetOfOrigin(mesh, message.origin as number) - nowMs;
       const leftMs = message.leftMs + shiftMs;
       const held = message.heldMs === undefined ? undefined : { heldMs: message.heldMs + shiftMs };
+      // A child is gone, but its message keeps its `originId`.
+      const isOfChild = message.sender >= spawnBase && message.firstName === undefined;
+      const name = isOfChild && {
+        firstName: [message.sender, message.sequence, message.createdMs],
+      };
       // Each access decodes a new object, so this changes no other reader's.
-      yield Object.assign(message, { sender, leftMs }, held);
+      yield Object.assign(message, { sender, leftMs }, held, name);
     }
   }
   const cut = withChildRows({

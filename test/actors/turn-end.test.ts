@@ -73,6 +73,23 @@ describe("a turn's tells leave before", () => {
   });
 });
 
+test("a continuation's tell does not make a failing turn's tell leave", async () => {
+  const bank = stored({}, (_, message, ctx) => {
+    const due = ctx.timers.sleep(10);
+    if (message === "note")
+      return later(due.then(() => {}).then(() => void ctx.tell("shop/payee", "note")));
+    return (async () => {
+      await due;
+      ctx.tell("shop/payee", "credit");
+      throw refuse("NO");
+    })();
+  });
+  const { mesh, read } = await start({ bank, payee: notebook() });
+  for (const message of ["note", "pay"]) mesh.tell("shop/bank", message);
+  await mesh.advance(500);
+  expect(await read("payee")).toEqual(["note"]);
+});
+
 describe("a turn that stashes", () => {
   const till = stored({ borrowed: 0 }, (state, cents, ctx) => {
     if (cents < 0) throw refuse("NO");
@@ -159,6 +176,22 @@ describe("a stored turn's tell keeps its originId through a crash", () => {
     }
     expect([new Set(keys).size, await read("desk")]).toEqual([3, { orders: 3 }]);
   });
+});
+
+test("a child's tell keeps its originId through a crash", async () => {
+  const ids = [];
+  const child = stored({}, (_, order, ctx) => void ctx.tell("shop/cashier", order));
+  const desk = stored({}, (_, order, ctx) => void ctx.tell(ctx.spawn(child), order));
+  const cashier = stored({}, (_, __, ctx) => {
+    ids.push(ctx.envelope.originId);
+    return ctx.timers.sleep(1000);
+  });
+  const { mesh } = await start({ desk, cashier });
+  mesh.tell("shop/desk", 1, { durable: true });
+  await mesh.advance(100);
+  await mesh.crash();
+  await mesh.advance(2000);
+  expect(ids).toEqual([ids[0], ids[0]]);
 });
 
 describe("a message that is answered with later", () => {

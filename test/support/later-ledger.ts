@@ -106,7 +106,7 @@ export async function runLaterLedger(seed: number): Promise<{ kind: Broken; deta
     const kind = chance.pick(["deposit", "deposit", "turn", "turn", "callback"]);
     if (kind === "callback") {
       // The agent waits for its restart, and has closed its socket.
-      if (!contexts.get(name).alive) return undefined;
+      if (contexts.get(name).signal.aborted) return undefined;
       const socket = new AsyncResource("socket");
       return socket.runInAsyncScope(() => makeEffects(contexts.get(name), "callback"));
     }
