@@ -31,6 +31,9 @@ const READ_COST = 1 / 8;
 /** Maximum segments deleted after one batch. Each takes a sync of the directory, for which the next batch waits. */
 const MAX_DELETIONS = 16;
 
+/** Maximum memory that is kept for reading segments while none is to be read, bytes. */
+const MAX_SPARE_BYTES = 24 * 1024 * 1024;
+
 /** The part of the writer's ports that compaction uses. */
 export interface CompactorPorts {
   readonly files: JournalFiles;
@@ -60,6 +63,8 @@ export class JournalCompactor {
   readonly #carried = new WeakMap<IndexedSegment, number>();
   /** The segment of which a part has been rewritten. */
   #running: SegmentCompaction | undefined;
+  /** The memory of the last segment that was read, for the next one. */
+  #spare: ArrayBufferLike | undefined;
   /** The segments up to this number are compacted however few there are. */
   #compactThrough = 0;
   /** Of the last draft: the segments that it makes unnecessary, its entries before the new ones, and its carried bytes. */
@@ -88,6 +93,8 @@ export class JournalCompactor {
   review(closed: number): void {
     this.isDue =
       this.#mayDelete(0, closed) && (this.#running !== undefined || this.#isTooLarge(0, closed, 0));
+    // It may be as large as the largest batch.
+    if ((this.#spare?.byteLength ?? 0) > MAX_SPARE_BYTES && !this.isDue) this.#spare = undefined;
   }
 
   /** Forgets the progress within a segment, because the last draft has not reached the disk. */
@@ -122,7 +129,8 @@ export class JournalCompactor {
         const isNew = this.#running === undefined;
         if (budgetBytes <= 0 || (isNew && !this.#isTooLarge(done, closed, newBytes + liveBytes)))
           break;
-        this.#running ??= new SegmentCompaction(this.#ports.files, segment.number, segment.bytes);
+        this.#running ??= new SegmentCompaction(this.#ports.files, segment, this.#spare);
+        this.#spare = this.#running.buffer;
         const rewritten = this.#running.draft(draft, live, budgetBytes);
         liveBytes += rewritten;
         budgetBytes -= rewritten + (isNew ? READ_COST * segment.bytes : 0);

@@ -186,8 +186,12 @@ function faultOfOrder(
 }
 
 /** Reads a file as entry memory. Trailing bytes short of a multiple of eight appear in `bytes` only. */
-export function readMemory(files: JournalReader, name: string): EntryMemory {
-  return memoryOf(files.read(name));
+export function readMemory(
+  files: JournalReader,
+  name: string,
+  spare?: ArrayBufferLike,
+): EntryMemory {
+  return memoryOf(files.read(name, spare));
 }
 
 /** At least a segment's header and one more byte, as far as it has those. */

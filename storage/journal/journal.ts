@@ -48,6 +48,7 @@ import { toDateMs } from "../../platform/dates.ts";
 import { JOURNAL_LOCK } from "../../platform/files/data-paths.ts";
 import { createScratchFile } from "../../platform/files/scratch-file.ts";
 import { storedBytes, WriteRate } from "../../platform/files/write-rate.ts";
+import { startMajorCollection } from "../../platform/heap.ts";
 import { type FolderLock, lockFolder } from "../../platform/locks/directory-lock.ts";
 import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
 import { realPause, type Scheduler, systemLater } from "../../platform/scheduler.ts";
@@ -92,6 +93,8 @@ const MAX_AGENTS_RING_BYTES = 32 * 1024 * 1024;
 const ACTION_SENDS_BYTES = 6.5 * 1024 * 1024;
 /** What the writer allocates is its index of live messages, which a larger young generation would only copy. */
 const WRITER_YOUNG_MIB = 6;
+/** Reading this many messages leaves garbage that is worth a collection, which an idle main thread would not begin. */
+const LONG_BACKLOG = 100_000;
 /** Polling interval while waiting for a write, ms. */
 const POLL_MS = 1;
 /** Time that the writer gets to finish at a stop, ms. */
@@ -342,6 +345,7 @@ export class MeshJournal implements Journal {
       execArgv: loaderFlags(),
       resourceLimits: { maxYoungGenerationSizeMb: WRITER_YOUNG_MIB },
     });
+    if (this.#restored.messages >= LONG_BACKLOG) startMajorCollection();
     const alarm = new JournalAlarm(log, onIncident);
     this.#alarm = alarm;
     const doubles = journalDoubles(this.#control);

@@ -1,8 +1,9 @@
 import * as Frame from "../../mailbox/frame-fields.ts";
-import { readBatch, SEGMENT_BYTES, visitEntries } from "../../mailbox/journal-batch.ts";
+import { readBatch, SEGMENT_BYTES } from "../../mailbox/journal-batch.ts";
 import { ENTRY_DATA, EntryKind, type EntryMemory, entryRoom } from "../../mailbox/journal-entry.ts";
 import type { BatchBuilder } from "./batch-builder.ts";
 import type { JournalFiles } from "./journal-files.ts";
+import type { IndexedSegment } from "./journal-index.ts";
 import type { LiveEntries } from "./journal-live.ts";
 import { JournalCorruptError, readMemory, segmentName } from "./journal-segments.ts";
 
@@ -12,37 +13,39 @@ import { JournalCorruptError, readMemory, segmentName } from "./journal-segments
  */
 export class SegmentCompaction {
   readonly #memory: EntryMemory;
-  readonly #words: number[] = [];
-  readonly #ordinals: number[] = [];
+  readonly #segment: IndexedSegment;
   #next = 0;
 
-  /** Reads the first `bytes` of a segment. Throws JournalCorruptError, or the file system's error. */
-  constructor(files: JournalFiles, number: number, bytes: number) {
-    const name = segmentName(number);
-    this.#memory = readMemory(files, name);
-    for (let offset = SEGMENT_BYTES; offset < bytes; ) {
-      const batch = readBatch(this.#memory, offset, bytes);
+  /** Reads a segment with live entries, into `spare` if that suits. Throws JournalCorruptError, or the file system's error. */
+  constructor(files: JournalFiles, segment: IndexedSegment, spare: ArrayBufferLike | undefined) {
+    const name = segmentName(segment.number);
+    this.#segment = segment;
+    this.#memory = readMemory(files, name, spare);
+    for (let offset = SEGMENT_BYTES; offset < segment.bytes; ) {
+      const batch = readBatch(this.#memory, offset, segment.bytes);
       if ("fault" in batch) throw new JournalCorruptError(name, offset, batch.fault);
-      visitEntries(this.#memory, batch, (word, ordinal) => {
-        this.#words.push(word);
-        this.#ordinals.push(ordinal);
-      });
       offset += batch.bytes;
     }
   }
 
+  /** The memory that has the segment. */
+  get buffer(): ArrayBufferLike {
+    return this.#memory.bytes.buffer;
+  }
+
   /** True when all live entries have been drafted. */
   get isDone(): boolean {
-    return this.#next === this.#words.length;
+    return this.#next === this.#segment.count;
   }
 
   /** Adds the next live entries to the draft, until it has grown by `chunkBytes`. Returns their size, bytes. */
   draft(draft: BatchBuilder, live: LiveEntries, chunkBytes: number): number {
     const { words, doubles } = this.#memory;
+    const { first, places } = this.#segment;
     let liveBytes = 0;
     for (const end = draft.length + chunkBytes; !this.isDone && draft.length < end; this.#next++) {
-      const word = this.#words[this.#next];
-      if (live.kept(this.#memory, word) !== this.#ordinals[this.#next]) continue;
+      const word = places[2 * this.#next] / 4;
+      if (live.kept(this.#memory, word) !== first + this.#next) continue;
       draft.add(this.#memory, word);
       liveBytes += entryRoom(Frame.length(words, word));
       const kind = Frame.kind(words, word);
