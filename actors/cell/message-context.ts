@@ -129,7 +129,8 @@ export class MessageContext implements ActorContext {
   /** Apart from {@link tell}, where the closure would cost every message an allocation. */
   #tellOutsideTurn(target: Target, message: unknown, options: TellOptions | undefined): Receipt {
     const isOfHook = this === this.#cell.context && this.#cell.isLoading;
-    if (isOfHook && this.#cell.host.repeatsOwnTell(this.#cell, target, message)) return ACCEPTED;
+    if (isOfHook && this.#cell.host.withholdsOwnTell(this.#cell, target, message, options))
+      return ACCEPTED;
     this.#assertChangesKept();
     return this.#asOwn((cell) => cell.tell(target, message, options));
   }

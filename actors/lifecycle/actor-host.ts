@@ -137,13 +137,18 @@ export class ActorHost implements CellHost {
     }
   }
 
-  repeatsOwnTell(cell: AgentCell, target: number | string, message: unknown): boolean {
+  withholdsOwnTell(
+    cell: AgentCell,
+    target: number | string,
+    message: unknown,
+    options: TellOptions | undefined,
+  ): boolean {
     if (!cell.alive || resolve(this.thread, this.#targetOf(cell, target)) !== cell.self)
       return false;
     const tag = tagOf(this.thread.view.topology, target);
     // The ref of an earlier child in the same row.
     if (tag !== undefined && tag !== tagOf(this.thread.view.topology, cell.ownRef)) return false;
-    return this.#parts.lifecycle.startTells.isRepeat(cell, this.copyOf(message));
+    return this.#parts.lifecycle.startTells.withholds(cell, this.copyOf(message), options);
   }
 
   #send(

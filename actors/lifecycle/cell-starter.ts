@@ -18,7 +18,7 @@ import type { CellStopper } from "./cell-stopper.ts";
 import type { CellTerminator } from "./cell-terminator.ts";
 import { markStarts, replaceEarlierStarts } from "./hook-starts.ts";
 import type { ActorLifecycleHooks, ActorLifecycleParts } from "./lifecycle-parts.ts";
-import { endStartTells } from "./start-tells.ts";
+import { endStartTells, type StartTells } from "./start-tells.ts";
 
 /** The collaborators of {@link CellStarter}. */
 export interface CellStarterParts {
@@ -28,6 +28,7 @@ export interface CellStarterParts {
   readonly parts: ActorLifecycleParts;
   readonly terminator: CellTerminator;
   readonly stopper: CellStopper;
+  readonly startTells: StartTells;
 }
 
 /** Makes a cell, which is one incarnation on an agent's mailbox, and gives it its state from `init` or `restore`. */
@@ -38,6 +39,7 @@ export class CellStarter {
   readonly #parts: ActorLifecycleParts;
   readonly #terminator: CellTerminator;
   readonly #stopper: CellStopper;
+  readonly #startTells: StartTells;
 
   constructor(parts: CellStarterParts) {
     this.#thread = parts.thread;
@@ -46,6 +48,7 @@ export class CellStarter {
     this.#parts = parts.parts;
     this.#terminator = parts.terminator;
     this.#stopper = parts.stopper;
+    this.#startTells = parts.startTells;
   }
 
   /** Creates a new incarnation. Undefined if it is ready immediately, else a promise that never rejects. */
@@ -97,8 +100,10 @@ export class CellStarter {
     const { behaviorSwap } = this.#parts;
     let state: unknown;
     const named = this.#name(cell.self);
+    this.#startTells.beforeStart(cell);
     try {
       state = behaviorSwap.isOwed(cell.self) ? behaviorSwap.owed(cell) : this.#load(cell);
+      state = this.#startTells.afterDeferred(cell, state);
     } catch (error) {
       if (named) this.#thread.view.control[CONTROL_CURRENT] = 0;
       this.#failedToStart(cell, error);

@@ -1,11 +1,16 @@
 /**
  * A loop of tells to itself outlasts its agent's incarnation, because the mailbox does. So the tell with which `init` or
  * `restore` begins that loop is left out if an equal one from the agent already waits, one for one.
+ *
+ * When a sector moves to this node, what waits is still on its way. The hook's tells to its own agent, and with them the
+ * agent's first turn, are then deferred until it has arrived.
  */
 import { isDeepStrictEqual } from "node:util";
+import type { TellOptions } from "../../api/actor/context.ts";
 import { writeMeaning } from "../../coordination/conflicts/written-value.ts";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
+import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
@@ -16,11 +21,18 @@ import type { PayloadReader } from "../messaging/payload-reader.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
 import type { ThreadContext } from "../thread/context.ts";
+import { SectorArrivals } from "./sector-arrivals.ts";
 
 /** Messages, grouped by their text so that each is compared with few others. */
 type OwnTells = Map<string | undefined, unknown[]>;
 
-/** For each hook that has told its own agent: what waited before that, and has not been matched yet. */
+/** What one run of `init` or `restore` has told its own agent, including what was left out. */
+interface Told {
+  readonly isOfRestore: boolean;
+  readonly messages: unknown[];
+}
+
+/** For each running hook that has told its own agent: what waited before that, and has not been matched yet. */
 const unmatched = new WeakMap<AgentCell, OwnTells>();
 
 /** Call when `init` or `restore` has ended, so that the next one looks at the mailbox again. */
@@ -34,11 +46,17 @@ export interface StartTellsParts {
   readonly outbox: Outbox;
   readonly payloadReader: PayloadReader;
   readonly deduplicator: SendDeduplicator;
+  readonly checkpoints: { has(agent: number): boolean };
 }
 
 /** Finds the tells of `init` and `restore` that repeat one which waits for the same agent. */
 export class StartTells {
+  readonly arrivals: SectorArrivals;
   readonly #parts: StartTellsParts;
+  /** For each hook that runs while its sector arrives: its tells to its own agent. */
+  readonly #deferred = new WeakMap<AgentCell, [message: unknown, options?: TellOptions][]>();
+  /** On several nodes: the latest hook of each agent that has told itself. */
+  readonly #told = new WeakMap<AgentCell, Told>();
   /** The messages of the thread's predecessor, until they are back in their mailboxes. */
   #recovered: readonly MessageEntry[] = [];
   #poison: ReadonlySet<MessageEntry> = new Set();
@@ -47,6 +65,7 @@ export class StartTells {
 
   constructor(parts: StartTellsParts) {
     this.#parts = parts;
+    this.arrivals = new SectorArrivals(parts.thread);
   }
 
   /**
@@ -59,8 +78,47 @@ export class StartTells {
     this.#recoveredByTarget = undefined;
   }
 
-  /** Whether the running hook's tell to its own agent is left out. `message` is as its receiver would decode it. */
-  isRepeat(cell: AgentCell, message: unknown): boolean {
+  /** Call before an incarnation's first hook, and pass that hook's result through {@link afterDeferred}. */
+  beforeStart(cell: AgentCell): void {
+    if (this.arrivals.whenDelivered(cell.self) === undefined || cell.parent >= 0) return;
+    if (!isNamedRow(this.#parts.thread.view.topology, cell.self)) this.#deferred.set(cell, []);
+  }
+
+  /** Returns the hook's state, as a promise if its tells have been deferred. */
+  afterDeferred(cell: AgentCell, state: unknown): unknown {
+    const tells = this.#deferred.get(cell);
+    if (tells === undefined) return state;
+    if (state instanceof Promise) return state.then((value) => this.afterDeferred(cell, value));
+    this.#deferred.delete(cell);
+    if (tells.length === 0) return state;
+    return Promise.resolve(this.arrivals.whenDelivered(cell.self)).then(() => {
+      for (const [message, options] of tells)
+        if (cell.alive) cell.context.tell(cell.ownRef, message, options);
+      return state;
+    });
+  }
+
+  /** What the next start of an agent can be expected to tell it, because the same hook has told it that here. */
+  expectedOf(cell: AgentCell): readonly unknown[] {
+    const told = this.#told.get(cell);
+    return told?.isOfRestore === this.#restores(cell) ? told.messages : [];
+  }
+
+  #restores({ behavior, self }: AgentCell): boolean {
+    return behavior.restore !== undefined && this.#parts.checkpoints.has(self);
+  }
+
+  /** Whether the running hook's tell to its own agent is left out or deferred. `message` is as its receiver would decode it. */
+  withholds(cell: AgentCell, message: unknown, options: TellOptions | undefined): boolean {
+    const deferred = this.#deferred.get(cell);
+    deferred?.push(options === undefined ? [message] : [message, { ...options }]);
+    return deferred !== undefined || this.#isRepeat(cell, message);
+  }
+
+  #isRepeat(cell: AgentCell, message: unknown): boolean {
+    if (!unmatched.has(cell) && this.#parts.thread.plan.hasNodes === true)
+      this.#told.set(cell, { isOfRestore: this.#restores(cell), messages: [] });
+    this.#told.get(cell)?.messages.push(message);
     const waiting = unmatched.get(cell) ?? this.#ownTellsOf(cell);
     unmatched.set(cell, waiting);
     const alike = waiting.get(writeMeaning(message)) ?? [];

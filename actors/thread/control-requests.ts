@@ -57,6 +57,23 @@ export interface MoveRequest extends IndexRange {
   readonly states: "own" | "cut" | "given" | "none";
   /** When the sector became reachable here, ms. If set, new calls of named agents wait for a {@link ReleaseCallsRequest}. */
   readonly holdSinceMs?: number;
+  /** With `move-in`: the number of the {@link DeliveredRequest} that follows. */
+  readonly arrival?: number;
+}
+
+/** Follows the messages that have waited for an arriving sector, on their lane. */
+interface DeliveredRequest {
+  readonly verb: "delivered";
+  readonly sector: number;
+  readonly arrival: number;
+}
+
+/** A tell of `init` or `restore` to its own agent. */
+export type StartTell = readonly [agent: number, message: unknown];
+
+/** Lists the {@link StartTell}s that the agents' next start will make again. */
+interface StartTellsRequest extends IndexRange {
+  readonly verb: "start-tells";
 }
 
 /** As `holdSinceMs`: a time before every call, so that the calls that have waited for the sector are held too. */
@@ -199,6 +216,8 @@ export type NamedRequest =
   | { readonly verb: "inspect-named"; readonly name: string }
   | { readonly verb: "count-calls" }
   | ReleaseCallsRequest
+  | DeliveredRequest
+  | StartTellsRequest
   | InheritTierRequest;
 
 /** A control request from main to a worker, or from one thread to another. */

@@ -10,6 +10,7 @@ import type {
   Look,
   MoveRequest,
   Request,
+  StartTell,
 } from "../../actors/thread/control-requests.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { BrowseQuery } from "../../api/named/browse.ts";
@@ -119,6 +120,11 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
         return {};
       case "move-in":
         return adoptAgents(request);
+      case "delivered":
+        lifecycle.startTells.arrivals.end(request.sector, request.arrival);
+        return {};
+      case "start-tells":
+        return { tells: startTellsOf(request.from, request.to) };
       case "forwarding":
         return inbox.closed.progress;
       case "move-out":
@@ -250,8 +256,9 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
   }
 
   /** Starts agents that another node, or no node, was running. With `states: "none"`, local snapshots are stale. */
-  function adoptAgents({ from, to, states, holdSinceMs }: MoveRequest): unknown {
+  function adoptAgents({ from, to, states, holdSinceMs, arrival = 0 }: MoveRequest): unknown {
     const starting: Promise<void>[] = [];
+    lifecycle.startTells.arrivals.begin(sectorOf(view.topology, from), arrival);
     if (states !== "cut") resourceSnapshots.forget(from, to);
     hooks.named?.adopt(sectorOf(view.topology, from), states !== "none", holdSinceMs);
     for (let agent = from; agent < to; agent++) {
@@ -269,6 +276,16 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
       return {};
     };
     return starting.length === 0 ? begun() : Promise.all(starting).then(begun);
+  }
+
+  function startTellsOf(from: number, to: number): StartTell[] {
+    const tells: StartTell[] = [];
+    for (let agent = from; agent < to; agent++) {
+      const cell = cells.cellOf(agent);
+      if (cell === undefined) continue;
+      for (const message of lifecycle.startTells.expectedOf(cell)) tells.push([agent, message]);
+    }
+    return tells;
   }
 
   function inspectAgent(agent: number): InspectReply {

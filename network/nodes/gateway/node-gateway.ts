@@ -1,11 +1,14 @@
+import { isDeepStrictEqual } from "node:util";
 import type { Hooks } from "../../../actors/hooks.ts";
 import type { DeadLetterRouter } from "../../../actors/messaging/dead-letter-router.ts";
 import type { Gateway } from "../../../actors/messaging/gateway.ts";
 import { DeadLetterCode } from "../../../actors/sending/dead-letter-code.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
+import type { StartTell } from "../../../actors/thread/control-requests.ts";
 import type { CutMessage } from "../../../api/mesh/cut.ts";
 import { isCall } from "../../../api/named/call.ts";
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
+import { attempt } from "../../../coordination/primitives/values.ts";
 import { isNamedRow, kindOf, sectorOf } from "../../../coordination/topology/topology.ts";
 import { Fifo } from "../../../mailbox/fifo.ts";
 import {
@@ -433,6 +436,28 @@ export class NodeGateway implements Gateway {
   /** A sector starts on this node. */
   onSectorBack(sector: number): void {
     this.#lostSectors.delete(sector);
+  }
+
+  /** Drops the held tells of agents to themselves that equal these, one for one. Stored ones stay. */
+  dropOwnTells(tells: readonly StartTell[]): void {
+    if (tells.length === 0) return;
+    const { words, bytes } = this.#thread.view.custody;
+    const byAgent = new Map<number, unknown[]>();
+    for (const [agent, message] of tells) getOrCreate(byAgent, agent, Array).push(message);
+    for (const [id, { slot, name }] of [...this.#held]) {
+      const at = slot + SLOT_FRAME;
+      const agent = Frame.target(words, at);
+      const isOwn = Frame.kind(words, at) === FrameKind.TELL && Frame.source(words, at) === agent;
+      const messages = byAgent.get(agent);
+      if (!isOwn || name !== null || messages === undefined) continue;
+      const own = attempt(() => ({
+        message: this.#parts.payloadReader.decodeAt(words, bytes, at),
+      }));
+      const match = messages.findIndex((message) => isDeepStrictEqual({ message }, own));
+      if (match < 0) continue;
+      messages.splice(match, 1);
+      this.#end(id, slot);
+    }
   }
 
   #dropObsolete(): void {

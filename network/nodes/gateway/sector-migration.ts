@@ -3,9 +3,11 @@ import { type ControlSender, REQUEST_MS } from "../../../actors/messaging/contro
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import {
   HOLD_ALL_CALLS,
+  type MoveRequest,
   type NamedRow,
   type Request,
   type SavedState,
+  type StartTell,
 } from "../../../actors/thread/control-requests.ts";
 import { MeshStoppedError, PayloadTooLargeError } from "../../../api/actor/errors.ts";
 import { FROZEN_MARKS } from "../../../coordination/routing/routes.ts";
@@ -123,6 +125,7 @@ export class SectorMigration {
   listener: SectorListener | undefined;
   readonly #ports: SectorMigrationPorts;
   #isAbandoned = false;
+  #arrivals = 0;
 
   constructor(ports: SectorMigrationPorts) {
     this.#ports = ports;
@@ -175,11 +178,19 @@ export class SectorMigration {
     const sinceMs = barrier.isComplete ? thread.nowMs : HOLD_ALL_CALLS;
     const holdSinceMs = thread.view.topology.named > 0 ? sinceMs : undefined;
     if (holdSinceMs === HOLD_ALL_CALLS) gateway.inbound.early.beginCollecting(sector);
-    const starts = this.#commandClusters(sector, "move-in", kind, holdSinceMs);
+    const arrival = ++this.#arrivals;
+    const starts = this.#commandClusters(sector, {
+      verb: "move-in",
+      states: kind,
+      arrival,
+      ...(holdSinceMs && { holdSinceMs }),
+    });
     // Adopt the lost node's open messages first. They are the oldest, and other nodes' copies of them do not record
     // what their turns already sent.
     for (const message of past.open) gateway.durable?.adopt(message, past.offsetMs);
     this.#deliverWaiting(sector, barrier);
+    // Not awaited: the worker stops waiting by itself if this is stuck or lost.
+    this.#reportDelivered(sector, arrival).catch(() => {});
     thread.nudge();
     // The last cluster has named agents, which start at once. Meanwhile main passes on the workers' earlier calls.
     const release = async (): Promise<void> => {
@@ -187,7 +198,8 @@ export class SectorMigration {
         await barrier.collectRest();
         this.#deliverWaiting(sector, barrier);
       }
-      await this.#releaseNewCalls(sector);
+      // The new calls run once the worker has those that waited. See `named/arrival-holds.ts`.
+      await this.#askAfterWaiting(sector, { verb: "release-calls" });
     };
     const released = holdSinceMs && starts.at(-1)?.then(release);
     await Promise.all([...starts, released]).finally(() =>
@@ -205,14 +217,19 @@ export class SectorMigration {
     gateway.moved(sector, recovered);
   }
 
-  /** Lets a sector's worker run the new calls, once it has those that waited. See `named/arrival-holds.ts`. */
-  async #releaseNewCalls(sector: number): Promise<void> {
+  /** Lets the start hooks of a sector see what has waited for it. See `actors/lifecycle/start-tells.ts`. */
+  #reportDelivered(sector: number, arrival: number): Promise<void> {
+    return this.#askAfterWaiting(sector, { verb: "delivered", sector, arrival });
+  }
+
+  /** Sends a request to a sector's worker, behind the messages that main has for it now. */
+  async #askAfterWaiting(sector: number, request: Request): Promise<void> {
     const { gateway, requests, thread } = this.#ports;
     const { topology } = thread.view;
     await this.#untilNoneLeft(gateway.departures.watchQueued());
     await gateway.whenPlaced();
     const lead = leadOf(topology, sector * topology.clustersPerSector);
-    await requests.askInOrder(lead, { verb: "release-calls" }, REQUEST_MS);
+    await requests.askInOrder(lead, request, REQUEST_MS);
   }
 
   /** Journals the cut's durable messages before the lease points other nodes at this node's journal. */
@@ -280,7 +297,21 @@ export class SectorMigration {
       thread.ports.log.error(fields, "a lost sector's states cannot be checked for conflicts");
       return [];
     });
-    return (await this.#endDeparture(sector)) ? states : [];
+    return (await this.#endDeparture(sector, await this.#startTellsOf(sector))) ? states : [];
+  }
+
+  /** What the start hooks on a lost sector's next node tell their own agents. A cluster that cannot say counts as none. */
+  async #startTellsOf(sector: number): Promise<StartTell[]> {
+    const answers = await Promise.allSettled(
+      clustersOf(this.#ports.thread.view.topology, sector).map((range) =>
+        this.#askLead(range.from, { verb: "start-tells", ...range }, REQUEST_MS),
+      ),
+    );
+    return answers.flatMap((answer) =>
+      answer.status === "fulfilled"
+        ? ((answer.value as { tells: StartTell[] } | undefined)?.tells ?? [])
+        : [],
+    );
   }
 
   /** By named agent of the sector: when its open turn began, ms. */
@@ -302,16 +333,20 @@ export class SectorMigration {
     this.listener?.onDeparture(sector);
   }
 
-  /** Removes the halted agents, and reroutes their messages. False if the sector has come back in the meantime. */
-  async #endDeparture(sector: number): Promise<boolean> {
+  /**
+   * Removes the halted agents, and reroutes their messages, except those that the next node has `repeated` without waiting
+   * for them. False if the sector has come back in the meantime.
+   */
+  async #endDeparture(sector: number, repeated: readonly StartTell[] = []): Promise<boolean> {
     const { map, rows, gateway, thread } = this.#ports;
     map.allowForwarding(sector, thread.ports.clock.nowMs());
-    await Promise.all(this.#commandClusters(sector, "move-out", "none"));
+    await Promise.all(this.#commandClusters(sector, { verb: "move-out", states: "none" }));
     await this.#collectBacklog(sector);
     rows.leaving.delete(sector);
     if (map.isHere(sector)) return false;
     map.placeLeads(sector, false);
     rows.vacate(sector);
+    gateway.dropOwnTells(repeated);
     gateway.moved(sector);
     return true;
   }
@@ -451,14 +486,9 @@ export class SectorMigration {
   }
 
   /** Sends a command to each cluster, retrying while its worker does not answer. */
-  #commandClusters(
-    sector: number,
-    verb: "move-in" | "move-out",
-    states: "own" | "cut" | "given" | "none",
-    holdSinceMs?: number,
-  ): Promise<void>[] {
+  #commandClusters(sector: number, command: Omit<MoveRequest, "from" | "to">): Promise<void>[] {
     const move = async ({ from, to }: AgentRange): Promise<void> => {
-      const request = { verb, from, to, states, ...(holdSinceMs && { holdSinceMs }) };
+      const request = { ...command, from, to };
       for (let tries = 0; tries < TRIES; tries++) {
         try {
           if ((await this.#askLead(from, request, REQUEST_MS)) !== undefined) return;
