@@ -138,7 +138,7 @@ export class SectorMoves {
     endpoint.losses++;
     endpoint.losing++;
     endpoint.gateway.onSectorLost(leaseId);
-    endpoint.heldEvents.dropLost();
+    endpoint.heldEvents.onSectorLost();
     endpoint.operations.taken.onSectorLost(leaseId);
     endpoint.store?.release(leaseId);
     this.#enqueue(leaseId, async () => {

@@ -76,7 +76,13 @@ export class EventDelivery {
     const agent = Frame.source(words, word);
     const held = this.#heldEvents();
     if (held === undefined || held.admits(agent)) this.#pass(delivery, Frame.hash(words, word));
-    else held.hold(agent, delivery.bytes, this.#settlerOf(delivery, Frame.hash(words, word)));
+    else
+      held.hold(
+        agent,
+        delivery,
+        delivery.bytes,
+        this.#settlerOf(delivery, Frame.hash(words, word)),
+      );
   }
 
   /** A separate method, because this closure inside `receive` would cost every event an allocation. */
@@ -92,11 +98,12 @@ export class EventDelivery {
 
   /**
    * Passes on the events that the journal has kept, because the previous process may have ended before their listeners ran. Returns
-   * the last T that one of them waits for, ms of the mesh clock, or 0.
+   * the last T that one of them waits for, ms of the mesh clock, or 0. A node holds them until it knows what a takeover has kept.
    */
   redeliver(events: readonly StoredEvent[]): number {
     const { codec, drops } = this.#thread;
     const nowMs = this.#thread.refreshClock();
+    const held = this.#heldEvents();
     let lastMs = 0;
     for (const { bytes, heldMs, origin, sequence } of events) {
       const event = attempt(() => codec.decodeBytes(bytes) as EmittedEvent);
@@ -108,10 +115,14 @@ export class EventDelivery {
       const atMs = heldMs > 0 ? nowMs + Math.min(heldMs, MAX_AHEAD_MS) : 0;
       const embargo = atMs > 0 ? embargoUntil(atMs) : NO_EMBARGO;
       lastMs = Math.max(lastMs, atMs);
-      this.#pass(
-        { event: { ...event, redelivered: true }, bytes: bytes.length, origin, sequence },
-        embargo,
-      );
+      const delivery: Delivery = {
+        event: { ...event, redelivered: true },
+        bytes: bytes.length,
+        origin,
+        sequence,
+      };
+      if (held === undefined) this.#pass(delivery, embargo);
+      else held.holdStored(delivery, this.#settlerOf(delivery, embargo));
     }
     return lastMs;
   }

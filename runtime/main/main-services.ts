@@ -152,7 +152,6 @@ export class MainServices {
     const gathers = new ScatterGather(thread, cells, outbox, () => this.nodes?.operations);
     this.dispatcher = dispatcher;
     this.events = new EventDelivery(thread, hooks, listeners, () => this.nodes?.heldEvents);
-    gathers.noteEmbargo(this.events.redeliver(journal?.events.splice(0) ?? []));
     this.requests = requests;
     this.gathers = gathers;
     this.nodes = outside.openEndpoint?.({
@@ -166,6 +165,7 @@ export class MainServices {
       onPopulation: () => this.scale.population.learned(),
       isService: (row) => this.operations.selector.isService(row),
     });
+    gathers.noteEmbargo(this.events.redeliver(journal?.events.splice(0) ?? []));
     const routes = new RouteTable(view.routes, view.topology);
     // With several nodes, the routes come from the shared configuration instead of a file or a cut.
     const file = dataDir === undefined || this.nodes ? undefined : avoidedNamesFile(dataDir);

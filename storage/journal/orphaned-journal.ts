@@ -18,7 +18,14 @@ import type { MessageNames } from "./finished-messages.ts";
 import { deadLettersOf, messagesOf } from "./journal-cut.ts";
 import type { JournalReader } from "./journal-files.ts";
 import type { LiveOperation } from "./journal-live.ts";
-import { messageAt, type RecoveredJournal, recoverJournal, textOf } from "./journal-recovery.ts";
+import {
+  eventsOfJournal,
+  messageAt,
+  type RecoveredJournal,
+  recoverJournal,
+  type StoredEvent,
+  textOf,
+} from "./journal-recovery.ts";
 import { readJournal } from "./journal-segments.ts";
 import { NameMap } from "./name-map.ts";
 
@@ -88,6 +95,11 @@ export class OrphanedJournal {
   /** The dead letters, oldest first. */
   get letters(): CutDeadLetter[] {
     return deadLettersOf(this.#journal.live);
+  }
+
+  /** The events whose listeners may not have run. */
+  get events(): StoredEvent[] {
+    return eventsOfJournal(this.#journal, 0);
   }
 
   /** The message of one of {@link letters}. Throws if it cannot be decoded. */

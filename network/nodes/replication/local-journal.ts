@@ -89,6 +89,7 @@ export class LocalJournal {
       endpoint.storeFailure() === undefined;
     endpoint.isCopied = () => endpoint.hasWholeCopy() && isLeased();
     endpoint.confirmsAnswers = needsLease;
+    endpoint.knowsTakeovers = () => !needsLease || endpoint.hasWholeCopy();
     this.#sealedLetters = new SealedLetters(ports);
     endpoint.beginReplay = () => this.#sealedLetters.beginReplay();
     this.progressOf = localProgress(ports);
@@ -279,6 +280,7 @@ export class LocalJournal {
     }
     // The journal's last writes were never acknowledged, and the turns that made them are repeated on another node. So
     // this node must not send their messages. A replay is void only if its dead letter has moved.
+    this.#onCopyEnded(orphan);
     const later = orphan.openSince(tail.files);
     const replays = new NameMap<true>();
     for (const { origin, sequence, isReplay } of later)
@@ -289,6 +291,11 @@ export class LocalJournal {
     );
     endpoint.disown([...inherited(), ...unpromised]);
     endpoint.dropLetters(handledAgain(orphan, later, () => true, true));
+  }
+
+  #onCopyEnded(copied: OrphanedJournal): void {
+    const { endpoint } = this.#ports;
+    if (endpoint.confirmsAnswers) endpoint.heldEvents.onCopyEnded(copied.events);
   }
 
   /** The server has lost the log, and any seal on it. `at` is the position that it had reached, if known. */
@@ -339,6 +346,7 @@ export class LocalJournal {
     this.splitBrain.queueSectors(this.#heldWhileIsolated);
     this.#fenced.lost(this.#heldWhileIsolated);
     this.#fenced.begin(fence);
+    this.#onCopyEnded(fence.before);
     this.#heldWhileIsolated = [];
     this.#continuedElsewhere = [];
   }
