@@ -14,12 +14,12 @@ function cutOffNode() {
   const held = new HeldEvents({
     mustWait: () => node.mustWait,
     isLost: (agent) => node.lost.has(agent),
-    knowsTakeovers: () => node.knowsTakeovers,
     later: (_delayMs, act) => {
       timers.push(act);
       return () => {};
     },
   });
+  held.begin(() => node.knowsTakeovers);
   function emit(agent: number, name: string, bytes = 1): void {
     if (held.admits(agent)) node.fates.push(`${name} passed`);
     else held.hold(agent, nameOf(name), bytes, (fate) => node.fates.push(`${name} ${fate}`));

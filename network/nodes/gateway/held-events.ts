@@ -20,8 +20,6 @@ export interface HeldEventsPorts {
   mustWait(): boolean;
   /** Whether another node has taken over the sector of the agent in this row. */
   isLost(agent: number): boolean;
-  /** Whether this node has learned if others have taken over from its earlier process. */
-  knowsTakeovers(): boolean;
   readonly later: Scheduler;
 }
 
@@ -54,10 +52,18 @@ export class HeldEvents {
   #bytes = 0;
   /** The events in the copy that other nodes may have continued from. Kept until this node has a whole copy again. */
   #copied: NameMap<true> | undefined;
+  /** Undefined until the node begins to join. No timer runs before that, because a start that fails so early has no stop. */
+  #knowsTakeovers: (() => boolean) | undefined;
   #isPolling = false;
 
   constructor(ports: HeldEventsPorts) {
     this.#ports = ports;
+  }
+
+  /** Call when the node begins to join. `knowsTakeovers` says whether it has learned if others continue its earlier process. */
+  begin(knowsTakeovers: () => boolean): void {
+    this.#knowsTakeovers = knowsTakeovers;
+    this.#pollLater();
   }
 
   /** Whether an event of `agent` may go to the listeners now. Otherwise pass it to {@link hold}. */
@@ -86,7 +92,6 @@ export class HeldEvents {
     this.#copied = new NameMap();
     for (const { origin, sequence } of events) this.#copied.set(origin, sequence, true);
     for (const held of this.#takeAll()) this.#add(held);
-    this.#pollLater();
   }
 
   /** Settles all events, because the copy is whole or the mesh stops. */
@@ -117,7 +122,7 @@ export class HeldEvents {
 
   #mustWait(): boolean {
     const hasStored = this.#held[0]?.agent === EARLIER_PROCESS;
-    return this.#ports.mustWait() || (hasStored && !this.#ports.knowsTakeovers());
+    return this.#ports.mustWait() || (hasStored && this.#knowsTakeovers?.() !== true);
   }
 
   #takeAll(): readonly Held[] {
@@ -128,12 +133,12 @@ export class HeldEvents {
   }
 
   #pollLater(): void {
-    if (this.#isPolling) return;
+    if (this.#isPolling || this.#held.length === 0 || this.#knowsTakeovers === undefined) return;
     this.#isPolling = true;
     this.#ports.later(POLL_MS, () => {
       this.#isPolling = false;
       if (!this.#mustWait()) this.flush();
-      else if (this.#held.length > 0 || this.#copied !== undefined) this.#pollLater();
+      else this.#pollLater();
     });
   }
 }

@@ -64,8 +64,6 @@ export class NodeEndpoint {
   hasWholeCopy: () => boolean = () => true;
   /** Like {@link hasWholeCopy}, and on PostgreSQL this node's lease is valid too, so that no other node has changed its agents. */
   isCopied: () => boolean = () => true;
-  /** See `HeldEventsPorts`. Set when the journal's replication is created. */
-  knowsTakeovers: () => boolean = () => false;
   /** The error of a node whose database has lost commits, and which serves no more. Undefined for any other node. */
   storeFailure: () => Error | undefined = () => undefined;
   /** Deletes the dead letters of these messages, if they have any. */
@@ -151,7 +149,6 @@ export class NodeEndpoint {
     this.heldEvents = new HeldEvents({
       mustWait: () => this.confirmsFixedAgents && !this.hasWholeCopy(),
       isLost: (agent) => this.confirmsAnswers && gateway.isLost(agent),
-      knowsTakeovers: () => this.knowsTakeovers(),
       later: ports.later,
     });
     this.gateway = gateway;

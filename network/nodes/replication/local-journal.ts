@@ -89,7 +89,7 @@ export class LocalJournal {
       endpoint.storeFailure() === undefined;
     endpoint.isCopied = () => endpoint.hasWholeCopy() && isLeased();
     endpoint.confirmsAnswers = needsLease;
-    endpoint.knowsTakeovers = () => !needsLease || endpoint.hasWholeCopy();
+    endpoint.heldEvents.begin(() => !needsLease || endpoint.hasWholeCopy());
     this.#sealedLetters = new SealedLetters(ports);
     endpoint.beginReplay = () => this.#sealedLetters.beginReplay();
     this.progressOf = localProgress(ports);
@@ -180,6 +180,7 @@ export class LocalJournal {
     const { leases, clock, endpoint, tail } = this.#ports;
     tail.retain(!this.isCopied);
     this.#fenced.poll(isSettled);
+    if (endpoint.hasWholeCopy()) endpoint.heldEvents.flush();
     this.#sealedLetters.dropMoved();
     // Release the journal's writer, which may be waiting for a copy that is itself waiting for the lease.
     if (this.#awaitsLease) tail.copied(false);
