@@ -216,8 +216,6 @@ export type NamedRequest =
   | { readonly verb: "inspect-named"; readonly name: string }
   | { readonly verb: "count-calls" }
   | ReleaseCallsRequest
-  | DeliveredRequest
-  | StartTellsRequest
   | InheritTierRequest;
 
 /** A control request from main to a worker, or from one thread to another. */
@@ -233,6 +231,8 @@ export type Request =
   | AbortRequest
   | { readonly verb: "join" | "leave"; readonly from: number; readonly to: number }
   | MoveRequest
+  | DeliveredRequest
+  | StartTellsRequest
   | ForwardingRequest
   | StatesRequest
   | (IndexRange & {
