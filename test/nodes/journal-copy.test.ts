@@ -385,6 +385,7 @@ test("a node that was partitioned until its log was gone reports only what it ha
       topology: createTopology({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 5 }),
       isHere: () => false,
       gateway: {},
+      heldEvents: { begin() {}, flush() {} },
       disown() {},
       learnOperations() {},
       discard() {},
