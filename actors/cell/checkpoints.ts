@@ -1,3 +1,4 @@
+import { crc32 } from "node:zlib";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { attempt, errorText } from "../../coordination/primitives/values.ts";
@@ -29,6 +30,8 @@ export class Checkpoints {
   readonly #hooks: Pick<Hooks, "inbox" | "journal">;
   /** Where an agent's newest snapshot is, by row; 0 without one. */
   readonly #slots: Int32Array;
+  /** By row: see {@link noteFirstState}. */
+  readonly #firstStates: Uint32Array;
   #words = 0;
   /** See {@link takeWithCycle}. */
   readonly #due = new Set<AgentCell>();
@@ -37,6 +40,7 @@ export class Checkpoints {
     this.#thread = thread;
     this.#hooks = hooks;
     this.#slots = new Int32Array(thread.view.topology.rows);
+    this.#firstStates = new Uint32Array(thread.view.topology.rows);
   }
 
   /** Words of custody that the snapshots use. */
@@ -167,6 +171,25 @@ export class Checkpoints {
     } catch {
       return false;
     }
+  }
+
+  /** Call before a turn for which {@link hasChanged} may be needed. An agent has no snapshot before its first turn. */
+  noteFirstState(cell: AgentCell): void {
+    if (cell.behavior.snapshot !== undefined && !this.has(cell.self))
+      this.#firstStates[cell.self] = this.#checksumOf(cell) ?? 0;
+  }
+
+  /** Whether the open turn has changed what the agent's snapshot saves. */
+  hasChanged(cell: AgentCell): boolean {
+    if (cell.behavior.snapshot === undefined) return false;
+    if (this.has(cell.self)) return !this.isCurrent(cell);
+    return this.#checksumOf(cell) !== this.#firstStates[cell.self];
+  }
+
+  /** Undefined if the snapshot fails, which the turn's end reports. */
+  #checksumOf({ behavior, state }: AgentCell): number | undefined {
+    const { codec } = this.#thread;
+    return attempt(() => crc32(codec.encodeBytes(behavior.snapshot?.(state), "snapshot")));
   }
 
   #write(agent: number, snapshot: unknown): number {

@@ -28,10 +28,7 @@ export function watchSuspendedState({ codec }: ThreadContext, cell: AgentCell): 
 }
 
 /** A test for whether the cell's present state object has changed since this call. */
-export function watchState(
-  codec: ThreadContext["codec"],
-  { behavior, state }: AgentCell,
-): () => boolean {
+function watchState(codec: ThreadContext["codec"], { behavior, state }: AgentCell): () => boolean {
   const encode = (): Uint8Array | undefined =>
     attempt(() => codec.encodeBytes(behavior.snapshot?.(state), "snapshot"));
   const before = encode();

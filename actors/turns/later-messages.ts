@@ -5,12 +5,11 @@
  */
 
 import type { Custody } from "../../mailbox/custody.ts";
-import { FrameFlag, frameFlags, isJournaledTell } from "../../mailbox/frame.ts";
+import { FrameFlag, isJournaledTell } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { Checkpoints } from "../cell/checkpoints.ts";
-import { watchState } from "../cell/lost-changes.ts";
 import type { Hooks } from "../hooks.ts";
 import type { ActorLifecycle } from "../lifecycle/actor-lifecycle.ts";
 import type { DeadLetterRouter } from "../messaging/dead-letter-router.ts";
@@ -54,22 +53,19 @@ export class LaterMessages {
 
   /** Call before the turn of a journaled tell. False if the message has become a dead letter instead. */
   admits(cell: AgentCell, slot: number): boolean {
-    const { thread, checkpoints, deduplicator, deadLetterRouter } = this.#parts;
+    const { thread, deduplicator, deadLetterRouter } = this.#parts;
     const type = thread.view.custody.typeOf(slot);
-    if (deduplicator.mayBeOpen(type) && deduplicator.hasHadEffects(cell.self, slot)) {
-      deadLetterRouter.deadLetter(slot, DeadLetterCode.UNCERTAIN);
-      return false;
-    }
-    // Not for a marked tell, because a first cascade sends those to thousands of such agents.
-    const isDurable = (frameFlags(type) & FrameFlag.DURABLE) !== 0;
-    if (isDurable && cell.behavior.snapshot !== undefined && !checkpoints.has(cell.self))
-      cell.more.hasChangedFirstState = watchState(thread.codec, cell);
-    return true;
+    if (!deduplicator.mayBeOpen(type) || !deduplicator.hasHadEffects(cell.self, slot)) return true;
+    deadLetterRouter.deadLetter(slot, DeadLetterCode.UNCERTAIN);
+    return false;
   }
 
   /** Call before a turn that has returned `later` commits. */
   beforeCommit(cell: AgentCell): void {
-    if (this.#isKept(cell) && (cell.stagedIn !== undefined || this.#hasChangedState(cell)))
+    if (
+      this.#isKept(cell) &&
+      (cell.stagedIn !== undefined || this.#parts.checkpoints.hasChanged(cell))
+    )
       this.#parts.deduplicator.noteEffects(cell);
   }
 
@@ -108,10 +104,5 @@ export class LaterMessages {
   #isKept({ slot }: AgentCell): boolean {
     const { thread, hooks } = this.#parts;
     return hooks.journal !== undefined && isJournaledTell(thread.view.custody.typeOf(slot));
-  }
-
-  #hasChangedState(cell: AgentCell): boolean {
-    if (cell.behavior.snapshot === undefined) return false;
-    return cell.extras?.hasChangedFirstState?.() ?? !this.#parts.checkpoints.isCurrent(cell);
   }
 }

@@ -281,12 +281,15 @@ describe("a message that is answered with later", () => {
     expect(await read("poller")).toEqual({ polls: 6 });
   });
 
-  test("is redelivered if it is its agent's first, and durable", async () => {
-    const { mesh, read } = await start({ ledger: ledger() });
-    for (let i = 0; i < 50; i++) mesh.tell("shop/ledger", 10, { durable: true });
-    await mesh.advance(1500);
-    await mesh.crash();
-    await mesh.advance(6000);
-    expect(await read("ledger")).toEqual({ begun: 0, cents: 500 });
-  });
+  test.each(Object.keys(SENDS))(
+    "is redelivered if it is its agent's first, and %s",
+    async (send) => {
+      const { mesh, read } = await start({ ledger: ledger(), desk });
+      for (let i = 0; i < 50; i++) SENDS[send](mesh);
+      await mesh.advance(1500);
+      await mesh.crash();
+      await mesh.advance(6000);
+      expect(await read("ledger")).toEqual({ begun: 0, cents: 50 * 500 });
+    },
+  );
 });
