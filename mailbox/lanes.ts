@@ -253,10 +253,10 @@ export class Lanes {
     for (const lane of this.#out) lane.observer = observer;
   }
 
-  /** Whether the open cycle has a frame for a worker. */
-  get hasFramesForWorkers(): boolean {
+  /** Whether the open cycle has a frame for a worker, or with `includesMain` for any thread. */
+  hasFrames(includesMain: boolean): boolean {
     for (let i = 0; i < this.#out.length; i++)
-      if (this.#outThread[i] !== 0 && this.#out[i].hasFrames) return true;
+      if ((includesMain || this.#outThread[i] !== 0) && this.#out[i].hasFrames) return true;
     return false;
   }
 

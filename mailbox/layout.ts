@@ -294,6 +294,10 @@ export const EVERYTHING = -1;
 export const JOURNAL_RETAINS = 49;
 /** Written by main: the number of times that it has asked for the whole journal to be rewritten. */
 export const JOURNAL_COMPACTIONS_ASKED = 50;
+/** Written by main: a {@link CopyState}. */
+export const JOURNAL_COPY_STATE = 51;
+/** Whether a change counts only once the shared store has it, and if so, whether the store has all that is reported as on disk. */
+export const CopyState = { OPTIONAL: 0, WHOLE: 1, BEHIND: 2 } as const;
 export const JOURNAL_CONTROL_WORDS = 64;
 
 export const JournalState = {

@@ -325,7 +325,7 @@ export class Ring {
     return Atomics.load(this.words, RING_SYNCED);
   }
 
-  /** The producer's last cycle that is wholly on disk. */
+  /** The producer's last cycle that is wholly on disk, and in the shared store if the mesh needs that. */
   get syncedCycle(): number {
     return this.doubles[RING_SYNCED_CYCLE_F64];
   }

@@ -1,16 +1,21 @@
 /**
  * A turn may begin before the turn that sent or scheduled its message is on disk. If a crash loses both, the message is
- * made again with another `originId`. So code that reads that id waits for the disk, and other code does not.
+ * made again with another `originId`. So code that reads that id waits for the disk, and other code does not. On several
+ * nodes a takeover does the same to what the shared store lacks, so that code waits for the store too.
  */
 import { FrameFlag, isMarkedTell } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { JournalHooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
+import { isCopyBehind } from "../thread/journal-memory.ts";
 import { isOutside } from "../thread/message-id.ts";
 
 /** Delay before the journal's ring is tried again, ms. */
 const RETRY_MS = 1;
+
+/** Polling interval while the shared store lacks a part of the journal, ms. */
+const COPY_POLL_MS = 20;
 
 /** Maximum number of texts that a thread remembers. A program has more only if it generates its handlers. */
 const MAX_TEXTS = 1024;
@@ -18,7 +23,7 @@ const MAX_TEXTS = 1024;
 /** A handler or an action. */
 interface Reader {
   readonly namesId: boolean;
-  /** Undefined until its first message, which waits in any case. */
+  /** Undefined until its first message, which waits for the disk in any case. */
   readsId: boolean | undefined;
 }
 
@@ -26,16 +31,23 @@ interface Reader {
 export class OriginWaits {
   readonly #thread: ThreadContext;
   readonly #journal: Pick<JournalHooks, "onDisk" | "includeOtherThreads">;
+  /** The journal's control words. */
+  readonly #control: Int32Array;
   readonly #byCode = new WeakMap<object, Reader>();
   /** The closures of one piece of code share what is known, because `ctx.become` may get a new one in each turn. */
   readonly #byText = new Map<string, Reader>();
   /** The messages below this rank are on disk, with all that led to them. */
   #safeRank = 0;
+  /** The waits that are over once the shared store has what is on disk. */
+  readonly #uncopied: { readonly rank: number; readonly then: () => void }[] = [];
+  readonly #copyTimer = { onTimer: (): void => this.#pollCopy() };
 
   constructor(
     thread: ThreadContext,
     journal: Pick<JournalHooks, "onDisk" | "includeOtherThreads">,
+    control: Int32Array,
   ) {
+    this.#control = control;
     this.#thread = thread;
     this.#journal = journal;
   }
@@ -60,7 +72,10 @@ export class OriginWaits {
     return this.#readerOf(code).readsId !== false;
   }
 
-  /** Calls `then` when all messages so far are safe. `code` is about to get its first one, or reads the id. */
+  /**
+   * Calls `then` when all messages so far are safe. `code` is about to get its first one, or reads the id. Code that is not
+   * known to read it waits only for the disk, so that an outage of the shared store does not stop it.
+   */
   wait(code: object | undefined, then: () => void): void {
     const { view, wheel, nowMs } = this.#thread;
     if (!this.#journal.includeOtherThreads()) {
@@ -69,13 +84,25 @@ export class OriginWaits {
     }
     const rank = view.custody.nextRank;
     this.#journal.onDisk(() => {
-      this.#safeRank = Math.max(this.#safeRank, rank);
       const reader = code === undefined ? undefined : this.#readerOf(code);
       // It may read the id only for some messages.
       if (reader !== undefined) reader.readsId ??= reader.namesId;
-      then();
+      if (!isCopyBehind(this.#control)) this.#release(rank, then);
+      else if (reader?.readsId !== true) then();
+      else if (this.#uncopied.push({ rank, then }) === 1) this.#pollCopy();
     });
     this.#thread.nudge();
+  }
+
+  #pollCopy(): void {
+    const { wheel, nowMs } = this.#thread;
+    if (isCopyBehind(this.#control)) wheel.schedule(nowMs + COPY_POLL_MS, this.#copyTimer, 0);
+    else for (const { rank, then } of this.#uncopied.splice(0)) this.#release(rank, then);
+  }
+
+  #release(rank: number, then: () => void): void {
+    this.#safeRank = Math.max(this.#safeRank, rank);
+    then();
   }
 
   #readerOf(code: object): Reader {

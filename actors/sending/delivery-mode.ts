@@ -2,12 +2,13 @@ import type { TellOptions } from "../../api/actor/context.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { ACCEPTED, type Receipt, WaitingReceipt } from "../../api/actor/receipt.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
-import { FrameFlag } from "../../mailbox/frame.ts";
+import { FrameFlag, isJournaledTell } from "../../mailbox/frame.ts";
 import type { Header } from "../../mailbox/header.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { TurnSends } from "../cell/turn-sends.ts";
 import type { Hooks, JournalHooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
+import { journalControl, needsCopy } from "../thread/journal-memory.ts";
 import type { WaitingSend } from "./send-backlog.ts";
 import type { SendDeduplicator } from "./send-deduplicator.ts";
 import { checkTellOptions } from "./send-options.ts";
@@ -17,6 +18,8 @@ export class DeliveryMode {
   readonly #thread: ThreadContext;
   readonly #hooks: Pick<Hooks, "journal">;
   readonly #deduplicator: SendDeduplicator;
+  /** The journal's control words; undefined without a journal. */
+  readonly #control: Int32Array | undefined;
   /** Flag of the message that is sent next: DURABLE, VOLATILE or neither. */
   #mark = 0;
   /** The turn that sends the prepared message, if that is durable, and its digest. */
@@ -31,6 +34,7 @@ export class DeliveryMode {
     this.#thread = thread;
     this.#hooks = hooks;
     this.#deduplicator = deduplicator;
+    this.#control = thread.plan.journal && journalControl(thread.plan.journal);
   }
 
   /** Checks the options and marks the message that is sent next. */
@@ -91,11 +95,25 @@ export class DeliveryMode {
       if ((isRepeatable || isOfAction) && this.#thread.plan.hasNodes === true)
         header.flags |= FrameFlag.PROVISIONAL;
     }
+    if (cell !== undefined && this.#mayShowUnstored(cell)) this.makeProvisional(header);
     const fault = this.#faultFor(this.#turn);
     if (fault === undefined) return undefined;
     const receipt = new WaitingReceipt();
     receipt.fail(fault);
     return receipt;
+  }
+
+  /** Whether the agent knows of a change that may yet be undone, apart from those of its open turn. */
+  #mayShowUnstored({ self, slot, isNamed }: AgentCell): boolean {
+    if (isNamed) return false;
+    if (slot !== 0 && isJournaledTell(this.#thread.view.custody.typeOf(slot))) return true;
+    return this.#journal.flush?.isAheadOfDisk(self) === true;
+  }
+
+  /** Makes a durable tell share the fate of its sender's changes, as a marked tell does: a takeover may discard both. */
+  makeProvisional(header: Header): void {
+    if (isDurable(header) && needsCopy(this.#control as Int32Array))
+      header.flags |= FrameFlag.PROVISIONAL;
   }
 
   /** The receipt of the message that was just sent. */

@@ -72,6 +72,8 @@ export class UnsentMessages implements TimerTarget {
   /** Suspended turns with staged effects, since the last flush. */
   readonly #suspended: AgentCell[] = [];
   #isFlushScheduled = false;
+  /** The agent whose staged tells are leaving before its turn has ended. */
+  #pausing: AgentCell | undefined;
   /** Agents whose last waiting send has gone out in this retry, so that their turns can end. */
   readonly #unblocked: AgentCell[] = [];
   /** The asks in the backlog, by sequence number. */
@@ -188,7 +190,9 @@ export class UnsentMessages implements TimerTarget {
   #sendBeforeWait(cell: AgentCell): void {
     const isStored = cell.behavior.snapshot !== undefined && cell.parent < 0;
     cell.isMarked ||= isStored && this.#hooks.journal !== undefined;
+    this.#pausing = cell;
     this.#staged.sendBeforeWait(cell);
+    this.#pausing = undefined;
   }
 
   /** An ask is never taken back. A message that does not fit waits like any other send. */
@@ -198,6 +202,8 @@ export class UnsentMessages implements TimerTarget {
       return;
     }
     if (cell.marksTells(this.#hooks.journal?.flush)) markTell(entry.header);
+    // A durable tell that leaves before a wait is not undone with the turn: the handler may act on its receipt.
+    if (cell.isMarked && cell !== this.#pausing) this.#deliveryMode.makeProvisional(entry.header);
     cell.sendsWaiting++;
     if (!this.#held && !this.#backlog.holdsBack(entry.queue) && this.#retryOne(entry) === "done") {
       this.#release(entry);

@@ -1,6 +1,8 @@
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import {
+  CopyState,
   JOURNAL_CONTROL_WORDS,
+  JOURNAL_COPY_STATE,
   JOURNAL_DRAIN_REQUESTED,
   JOURNAL_REQUESTED,
 } from "../../mailbox/layout.ts";
@@ -32,6 +34,16 @@ export function requestWrite(control: Int32Array): void {
 export function requestDrain(control: Int32Array): void {
   Atomics.store(control, JOURNAL_DRAIN_REQUESTED, 1);
   ringDoorbell(control);
+}
+
+/** Whether a takeover undoes what the shared store lacks, and nothing may show that before the store has it. */
+export function needsCopy(control: Int32Array): boolean {
+  return Atomics.load(control, JOURNAL_COPY_STATE) !== CopyState.OPTIONAL;
+}
+
+/** Whether {@link needsCopy} holds, and the shared store may lack entries that are reported as on disk. */
+export function isCopyBehind(control: Int32Array): boolean {
+  return Atomics.load(control, JOURNAL_COPY_STATE) === CopyState.BEHIND;
 }
 
 /** The ring of a thread; each side makes its own view. */

@@ -1,7 +1,9 @@
 import {
+  CopyState,
   EVERYTHING,
   JOURNAL_BATCHES,
   JOURNAL_COPIED,
+  JOURNAL_COPY_STATE,
   JOURNAL_RETAINS,
 } from "../../mailbox/layout.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
@@ -43,6 +45,7 @@ export class JournalTail {
   /** Batches that the writer may have released before it was made to wait for the copy. */
   #unawaited = 0;
   #isConfirmed = false;
+  #isRequired = false;
   #end: JournalWritten;
   #isAwaited = false;
   #isMarked: boolean;
@@ -119,13 +122,27 @@ export class JournalTail {
       return;
     }
     const { segment, offset, batches } = this.#end;
+    // First, because the writer may report a batch as soon as it need not wait.
+    if (!isAwaited) this.#setConfirmed(false);
     Atomics.store(this.#control, JOURNAL_COPIED, isAwaited ? batches : EVERYTHING);
     if (!this.#isAwaited) this.#unawaited = Atomics.load(this.#control, JOURNAL_BATCHES);
     this.#isAwaited = isAwaited;
-    // Once confirmed, `#unawaited` is not compared again, because the count of batches wraps.
-    this.#isConfirmed = isAwaited && (this.#isConfirmed || ((batches - this.#unawaited) | 0) >= 0);
+    // The comparison never takes a confirmation back, because the count of batches wraps.
+    if (isAwaited && ((batches - this.#unawaited) | 0) >= 0) this.#setConfirmed(true);
     if (isAwaited) this.copiedUpTo = { segment, offset };
     Atomics.notify(this.#control, JOURNAL_COPIED);
+  }
+
+  /** Tells the threads whether a change counts only once the copy has it. */
+  requireCopy(isRequired: boolean): void {
+    this.#isRequired = isRequired;
+    this.#setConfirmed(this.#isConfirmed);
+  }
+
+  #setConfirmed(isConfirmed: boolean): void {
+    this.#isConfirmed = isConfirmed;
+    const state = isConfirmed ? CopyState.WHOLE : CopyState.BEHIND;
+    Atomics.store(this.#control, JOURNAL_COPY_STATE, this.#isRequired ? state : CopyState.OPTIONAL);
   }
 
   /** Whether compaction is to keep finished messages for longer. */

@@ -1,4 +1,4 @@
-import { journalDoubles } from "../../actors/thread/journal-memory.ts";
+import { isCopyBehind, journalDoubles } from "../../actors/thread/journal-memory.ts";
 import { RetryLock, releaseRetryLock, tryRetryLock } from "../../actors/thread/retry-lock.ts";
 import type { StoreProgress } from "../../actors/thread/store-progress.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
@@ -453,12 +453,14 @@ export class JournalWriter {
 
   /** Tells the threads that their entries are on disk. */
   #acknowledge(): void {
-    const { rings, wake } = this.#ports;
+    const { rings, wake, control } = this.#ports;
+    // While a takeover could undo these cycles, their agents stay ahead of the disk, so that what they send is marked.
+    const cycles = isCopyBehind(control) ? undefined : this.#drained.flushedCycles;
     this.#drained.clear();
     for (const [thread, ring] of rings.entries()) {
       if (this.#tails[thread] === ring.synced) continue;
       this.#releaseRing(thread);
-      ring.markSynced(this.#tails[thread], this.#drained.flushedCycles[thread] ?? 0);
+      ring.markSynced(this.#tails[thread], cycles ? (cycles[thread] ?? 0) : ring.syncedCycle);
       if (ring.isWaitedFor()) wake(thread);
     }
   }

@@ -185,7 +185,7 @@ export class ThreadJournal implements JournalHooks {
       journalRing(plan, other),
     ).toSpliced(view.thread, 1);
     this.#control = journalControl(plan);
-    this.origins = new OriginWaits(thread, this);
+    this.origins = new OriginWaits(thread, this, this.#control);
     this.origin = originOf(plan.run, view.thread);
     this.writeAhead = view.thread === 0 ? new WriteAhead(thread, this) : undefined;
     this.#controlDoubles = journalDoubles(this.#control);

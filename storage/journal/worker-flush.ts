@@ -1,6 +1,7 @@
 import type { Checkpoints } from "../../actors/cell/checkpoints.ts";
 import type { FlushHooks } from "../../actors/hooks.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
+import { needsCopy } from "../../actors/thread/journal-memory.ts";
 import { copyWords } from "../../mailbox/copy.ts";
 import { FRAME_BYTES, FrameFlag, isMarkedTell } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
@@ -270,10 +271,10 @@ export class WorkerFlush implements FlushHooks {
     return true;
   }
 
-  /** Another worker's state may come to depend on any frame. */
+  /** Another worker's state may come to depend on any frame, and through main so may another node's. */
   get #isNeeded(): boolean {
     return (
-      this.#thread.view.lanes.hasFramesForWorkers ||
+      this.#thread.view.lanes.hasFrames(needsCopy(this.#parts.control)) ||
       this.#ring.unpublishedCells > MAX_UNPUBLISHED_CELLS ||
       !this.#queue.isEmpty
     );

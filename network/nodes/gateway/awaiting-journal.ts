@@ -62,9 +62,16 @@ export class AwaitingJournal {
     return this.#rings.some(({ tail, synced }) => tail !== synced) || !this.#isCopied();
   }
 
+  /** Whether the agent in a row runs on this node, and may know of a change that the server lacks. */
+  isAhead(agent: number): boolean {
+    const { placement, markedIn } = this.#thread.view;
+    const worker = placement[agent];
+    return worker > 0 && markedIn[agent] > this.#rings[worker - 1].syncedCycle;
+  }
+
   /**
-   * Holds a message back if it must wait, and returns whether it did. It must wait if `isOfTurn` is true (it is a
-   * durable send or a step made by a turn), or if an earlier message of the same sender is waiting.
+   * Holds a message back if it must wait, and returns whether it did. It must wait if `isOfTurn` is true (a takeover
+   * could undo the turn that sent it, or what it shows), or if an earlier message of the same sender is waiting.
    */
   keeps(id: number, sender: number, isOfTurn: boolean): boolean {
     const waiting = this.#waiting.get(sender);

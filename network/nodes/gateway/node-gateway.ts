@@ -3,6 +3,7 @@ import type { DeadLetterRouter } from "../../../actors/messaging/dead-letter-rou
 import type { Gateway } from "../../../actors/messaging/gateway.ts";
 import { DeadLetterCode } from "../../../actors/sending/dead-letter-code.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
+import { isOutside } from "../../../actors/thread/message-id.ts";
 import type { CutMessage } from "../../../api/mesh/cut.ts";
 import { isCall } from "../../../api/named/call.ts";
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
@@ -191,7 +192,7 @@ export class NodeGateway implements Gateway {
       Frame.addFlags(words, slot + SLOT_FRAME, FrameFlag.DURABLE | FrameFlag.PROVISIONAL);
     }
     if (this.#returnToSource(slot)) return true;
-    if (this.#isObsolete(slot)) {
+    if (this.#isObsolete(slot) || this.#isVoid(slot)) {
       this.#end(0, slot);
       return true;
     }
@@ -211,7 +212,7 @@ export class NodeGateway implements Gateway {
     held.counted = this.#rows.count(held.row, Frame.length(words, slot + SLOT_FRAME), 1);
     const sender = Frame.source(words, slot + SLOT_FRAME);
     const isOfTurn =
-      name === null ? this.#isEarlyStep(held, sender) : this.#dependsOnCopy(name, slot, isTaken);
+      name === null ? this.#isEarly(held, sender) : this.#dependsOnCopy(name, slot, isTaken);
     held.isUnwritten = this.#unwritten?.keeps(held.id, sender, isOfTurn) === true;
     this.#route(held);
     this.departures.begun(this.#held.size);
@@ -228,6 +229,36 @@ export class NodeGateway implements Gateway {
     const at = slot + SLOT_FRAME;
     const isProvisional = Frame.has(custody.words, at, FrameFlag.PROVISIONAL);
     return isProvisional || broughtSendsAt(custody, at).length > 0;
+  }
+
+  /** Whether a message that is not durable must wait for the journal's replication. */
+  #isEarly(held: Held, sender: number): boolean {
+    if (this.#sharesSendersFate(held.slot)) return this.#unwritten?.isAhead(sender) === true;
+    return this.#isEarlyStep(held, sender);
+  }
+
+  /**
+   * Whether the message is an ask or a volatile tell of a fixed agent, whose changes count only once the journal's copy has
+   * them. Those have no mark, so the sender decides whether they may show such a change. Any other tell would be marked.
+   */
+  #sharesSendersFate(slot: number): boolean {
+    const { custody, topology } = this.#thread.view;
+    const type = custody.typeOf(slot);
+    const flags = frameFlags(type);
+    if (frameKind(type) !== FrameKind.ASK && (flags & FrameFlag.VOLATILE) === 0) return false;
+    const sender = custody.sourceOf(slot);
+    // A message with a name has passed a gateway before.
+    if ((flags & FrameFlag.NAMED) !== 0 || isOutside(topology, sender)) return false;
+    return !isNamedRow(topology, sender) && this.#ports.losses(sender) !== undefined;
+  }
+
+  /** Whether a message that has not been cleared to leave may show a change that a takeover has undone. */
+  #isVoid(slot: number): boolean {
+    return (
+      this.#lostSectors.size > 0 &&
+      this.#sharesSendersFate(slot) &&
+      this.isLost(this.#thread.view.custody.sourceOf(slot))
+    );
   }
 
   /**
@@ -415,7 +446,7 @@ export class NodeGateway implements Gateway {
 
   /**
    * Drops the signals of a sector that another node has taken, until {@link onSectorBack}. An agent that has ended only
-   * here continues on that node, which reports its real end.
+   * here continues on that node, which reports its real end. Also drops the sector's asks that wait for the journal's copy.
    */
   onSectorLost(sector: number): void {
     this.#lostSectors.add(sector);
@@ -436,7 +467,8 @@ export class NodeGateway implements Gateway {
   }
 
   #dropObsolete(): void {
-    for (const [id, { slot }] of [...this.#held]) if (this.#isObsolete(slot)) this.#end(id, slot);
+    for (const [id, { slot, isUnwritten }] of [...this.#held])
+      if (this.#isObsolete(slot) || (isUnwritten && this.#isVoid(slot))) this.#end(id, slot);
   }
 
   /**

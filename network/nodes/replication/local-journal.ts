@@ -89,6 +89,7 @@ export class LocalJournal {
       endpoint.storeFailure() === undefined;
     endpoint.isCopied = () => endpoint.hasWholeCopy() && isLeased();
     endpoint.confirmsAnswers = needsLease;
+    tail.requireCopy(needsLease);
     this.#sealedLetters = new SealedLetters(ports);
     endpoint.beginReplay = () => this.#sealedLetters.beginReplay();
     this.progressOf = localProgress(ports);
@@ -178,6 +179,7 @@ export class LocalJournal {
   poll(isSettled: boolean): void {
     const { leases, clock, endpoint, tail } = this.#ports;
     tail.retain(!this.isCopied);
+    tail.requireCopy(endpoint.confirmsFixedAgents);
     this.#fenced.poll(isSettled);
     this.#sealedLetters.dropMoved();
     // Release the journal's writer, which may be waiting for a copy that is itself waiting for the lease.
