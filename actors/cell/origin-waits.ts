@@ -5,16 +5,16 @@
  */
 import { FrameFlag, isMarkedTell } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
-import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { CONTROL_LEASE_END_F64, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { JournalHooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import { isCopyBehind } from "../thread/journal-memory.ts";
+import { isCopyBehind, needsCopy } from "../thread/journal-memory.ts";
 import { isOutside } from "../thread/message-id.ts";
 
 /** Delay before the journal's ring is tried again, ms. */
 const RETRY_MS = 1;
 
-/** Polling interval while the shared store lacks a part of the journal, ms. */
+/** Polling interval of the waits that depend on the shared store, ms. */
 const COPY_POLL_MS = 20;
 
 /** Maximum number of texts that a thread remembers. A program has more only if it generates its handlers. */
@@ -74,7 +74,8 @@ export class OriginWaits {
 
   /**
    * Calls `then` when all messages so far are safe. `code` is about to get its first one, or reads the id. Code that is not
-   * known to read it waits only for the disk, so that an outage of the shared store does not stop it.
+   * known to read it waits only for the disk, and only while the node has its lease, so that an outage of the shared store
+   * does not stop it.
    */
   wait(code: object | undefined, then: () => void): void {
     const { view, wheel, nowMs } = this.#thread;
@@ -83,14 +84,28 @@ export class OriginWaits {
       return;
     }
     const rank = view.custody.nextRank;
-    this.#journal.onDisk(() => {
-      const reader = code === undefined ? undefined : this.#readerOf(code);
+    const reader = code === undefined ? undefined : this.#readerOf(code);
+    let isOver = false;
+    const end = (isOnDisk: boolean): void => {
+      if (isOver) return;
+      isOver = true;
       // It may read the id only for some messages.
       if (reader !== undefined) reader.readsId ??= reader.namesId;
-      if (!isCopyBehind(this.#control)) this.#release(rank, then);
+      if (isOnDisk && !isCopyBehind(this.#control)) this.#release(rank, then);
       else if (reader?.readsId !== true) then();
+      else if (!isOnDisk) this.wait(code, then);
       else if (this.#uncopied.push({ rank, then }) === 1) this.#pollCopy();
-    });
+    };
+    this.#journal.onDisk(() => end(true));
+    // In an outage the journal's writer may wait for the store, and report nothing as on disk.
+    const watchLease = (): void => {
+      if (isOver) return;
+      const { nowMs } = this.#thread;
+      if (view.threadDoubles[0][CONTROL_LEASE_END_F64] <= nowMs) end(false);
+      else wheel.schedule(nowMs + COPY_POLL_MS, { onTimer: watchLease }, 0);
+    };
+    if (reader?.readsId === undefined && reader?.namesId === false && needsCopy(this.#control))
+      wheel.schedule(nowMs + COPY_POLL_MS, { onTimer: watchLease }, 0);
     this.#thread.nudge();
   }
 
