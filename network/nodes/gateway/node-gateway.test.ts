@@ -42,6 +42,7 @@ async function node(behavior: Partial<Behavior>, other?: string) {
     {
       wanted: () => said.push("at once"),
       onAcksPending: () => said.push("soon"),
+      losses: () => undefined,
     },
   );
   main.hooks.bind({ gateway });
