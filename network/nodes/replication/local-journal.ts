@@ -90,6 +90,7 @@ export class LocalJournal {
     endpoint.isCopied = () => endpoint.hasWholeCopy() && isLeased();
     endpoint.confirmsAnswers = needsLease;
     endpoint.heldEvents.begin(() => !needsLease || endpoint.hasWholeCopy());
+    tail.requireCopy(needsLease);
     this.#sealedLetters = new SealedLetters(ports);
     endpoint.beginReplay = () => this.#sealedLetters.beginReplay();
     this.progressOf = localProgress(ports);
@@ -179,6 +180,7 @@ export class LocalJournal {
   poll(isSettled: boolean): void {
     const { leases, clock, endpoint, tail } = this.#ports;
     tail.retain(!this.isCopied);
+    tail.requireCopy(endpoint.confirmsFixedAgents);
     this.#fenced.poll(isSettled);
     if (endpoint.hasWholeCopy()) endpoint.heldEvents.flush();
     this.#sealedLetters.dropMoved();
