@@ -18,6 +18,15 @@ const collected = new FinalizationRegistry<WeakRef<OpenLater>>((later) =>
   later.deref()?.onCollected?.(),
 );
 
+/** A tell from an agent to itself, which may be part of a loop: see `start-tells.ts`. */
+export interface OwnTell {
+  readonly message: unknown;
+  /** Identifies the last run of `init` or `restore` whose equal tell was left out. */
+  matchedBy?: object | undefined;
+  /** Sends that tell after all. */
+  resend?: () => unknown;
+}
+
 /** A message whose turn has returned `later`, with what its continuations get from `ctx`. */
 export class OpenLater {
   /** Whether its answer stays inside the mesh. */
@@ -36,6 +45,7 @@ export class OpenLater {
   onCollected: (() => void) | undefined = undefined;
   /** Gives the asker an error, if it still waits. */
   fail: ((error: unknown) => void) | undefined = undefined;
+  ownTell: OwnTell | undefined = undefined;
   /** Set if its message is unfinished: see `later-messages.ts`. */
   finishMessage: ((isSaved: boolean) => void) | undefined = undefined;
   /** A rollback has dropped changes that may be those of this promise. */
@@ -127,6 +137,7 @@ export function closeLater(later: OpenLater, isSaved: boolean): void {
   later.finishMessage?.(isSaved);
   if (laters.all.size === 0) cell.more.laters = undefined;
   count(cell, -1);
+  if (!isSaved) later.ownTell?.resend?.();
 }
 
 function count({ host, self }: AgentCell, change: number): void {

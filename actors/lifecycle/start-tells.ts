@@ -112,10 +112,10 @@ export class StartTells {
   withholds(cell: AgentCell, message: unknown, options: TellOptions | undefined): boolean {
     const deferred = this.#deferred.get(cell);
     deferred?.push(options === undefined ? [message] : [message, { ...options }]);
-    return deferred !== undefined || this.#isRepeat(cell, message);
+    return deferred !== undefined || this.#isRepeat(cell, message, options);
   }
 
-  #isRepeat(cell: AgentCell, message: unknown): boolean {
+  #isRepeat(cell: AgentCell, message: unknown, options: TellOptions | undefined): boolean {
     if (!unmatched.has(cell) && this.#parts.thread.plan.hasNodes === true)
       this.#told.set(cell, { isOfRestore: this.#restores(cell), messages: [] });
     this.#told.get(cell)?.messages.push(message);
@@ -124,7 +124,23 @@ export class StartTells {
     const alike = waiting.get(writeMeaning(message)) ?? [];
     const at = alike.findLastIndex((other) => isDeepStrictEqual(other, message));
     if (at >= 0) alike.splice(at, 1);
-    return at >= 0;
+    return at >= 0 || this.#leavesToLater(cell, message, options);
+  }
+
+  /**
+   * At a rollback or a reload, a loop may be in the promise of a `later`. The hook's tell is then sent only if the
+   * replacement of the state makes that promise fail.
+   */
+  #leavesToLater(cell: AgentCell, message: unknown, options: TellOptions | undefined): boolean {
+    const hook = unmatched.get(cell);
+    for (const later of cell.extras?.laters?.all ?? []) {
+      if (later.ownTell === undefined || later.ownTell.matchedBy === hook) continue;
+      if (!isDeepStrictEqual(later.ownTell.message, message)) continue;
+      later.ownTell.matchedBy = hook;
+      later.ownTell.resend = () => cell.alive && cell.context.tell(cell.ownRef, message, options);
+      return true;
+    }
+    return false;
   }
 
   #ownTellsOf({ self, extras }: AgentCell): OwnTells {

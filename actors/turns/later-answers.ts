@@ -2,7 +2,7 @@ import { describeError, summaryOf, thrownMessage } from "../../api/actor/error-d
 import type { Later, LaterOutcome } from "../../api/actor/later.ts";
 import { isRefusal, type RefusalError, reasonOf, refuse } from "../../api/actor/refusal.ts";
 import { asResult, isConflict, type Result } from "../../api/actor/result.ts";
-import { FrameFlag, FrameKind } from "../../mailbox/frame.ts";
+import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../mailbox/frame.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { firstNameAt } from "../../mailbox/origin-id.ts";
 import type { AgentCell } from "../cell/cell.ts";
@@ -11,6 +11,7 @@ import { warnOncePerWorker } from "../cell/warn-once.ts";
 import type { Hooks } from "../hooks.ts";
 import { suspendWait } from "../messaging/ask-cycles.ts";
 import { failureText, MAX_REASON } from "../messaging/failure-text.ts";
+import type { PayloadReader } from "../messaging/payload-reader.ts";
 import type { Asker, ReplyRouter } from "../messaging/reply-router.ts";
 import { type LaterStatesParts, saveChanges } from "./later-states.ts";
 
@@ -22,6 +23,7 @@ const AT_LIMIT =
 export interface LaterAnswersParts extends LaterStatesParts {
   readonly hooks: Pick<Hooks, "conflicts" | "freezeGate" | "journal" | "supervisor">;
   readonly replyRouter: ReplyRouter;
+  readonly payloadReader: PayloadReader;
 }
 
 /** What a message's sender gets from a `later`. Only the first call counts. */
@@ -74,6 +76,8 @@ export class LaterAnswers {
     const laters = openLater(later);
     const recipient = isAsk ? this.#asker(cell, laters) : this.#teller(cell, source);
     later.isAskedByAgent = isAsk && source !== view.topology.orchestrator;
+    if (source === cell.self && isTellOfHandler(view.custody.typeOf(cell.slot)))
+      later.ownTell = { message: this.#parts.payloadReader.decodeSlot(cell.slot) };
     if (isAsk) later.fail = recipient.fail;
     else if (!Number.isFinite(later.deadlineMs)) later.release();
     const onTimer = (): void => {
@@ -205,6 +209,10 @@ export class LaterAnswers {
       : failureText(thrownMessage(error, MAX_REASON), error, maxPayloadBytes);
     this.#parts.replyRouter.answerAsker(asker, 0, FrameFlag.FAILED, payload);
   }
+}
+
+function isTellOfHandler(type: number): boolean {
+  return frameKind(type) === FrameKind.TELL && (frameFlags(type) & FrameFlag.TIMER) === 0;
 }
 
 function warn(cell: AgentCell, error: unknown, text: string): void {

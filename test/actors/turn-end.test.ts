@@ -261,24 +261,54 @@ describe("a message that is answered with later", () => {
     });
   });
 
-  test("does not keep restore from starting its loop again", async () => {
-    const begin = (state, ctx) => {
+  /** An agent whose hooks begin a loop. Each round calls `begin`, and `end` three seconds later. */
+  function poller(begin, end) {
+    const startLoop = (state, ctx) => {
       ctx.tell(ctx.self, "poll");
       return state;
     };
-    const poller = defineAgent({
-      ...stored({}, (state, _, ctx) => {
-        state.polls++;
-        return later(ctx.timers.sleep(3000).then(() => void ctx.tell(ctx.self, "poll")));
+    return defineAgent({
+      ...stored({}, (state, message, ctx) => {
+        if (message === "refuse") {
+          state.polls = -1;
+          throw refuse("NO");
+        }
+        begin(state);
+        const again = () => {
+          end(state);
+          ctx.tell(ctx.self, "poll");
+        };
+        return later(ctx.timers.sleep(3000).then(again));
       }),
-      init: (ctx) => begin({ polls: 0 }, ctx),
-      restore: begin,
+      init: (ctx) => startLoop({ polls: 0 }, ctx),
+      restore: startLoop,
     });
-    const { mesh, read } = await start({ poller });
+  }
+  const count = (state) => state.polls++;
+  const nothing = () => {};
+
+  test("does not keep restore from starting its loop again", async () => {
+    const { mesh, read } = await start({ poller: poller(count, nothing) });
     await mesh.advance(8000);
     await mesh.crash();
     await mesh.advance(8000);
     expect(await read("poller")).toEqual({ polls: 6 });
+  });
+
+  test.each([
+    ["leaves the state alone", nothing],
+    ["changes the replaced state", count],
+  ])("stays one loop through rollbacks if its continuation %s", async (_, end) => {
+    let rounds = 0;
+    const { mesh } = await start({ poller: poller(() => rounds++, end) });
+    for (let i = 0; i < 3; i++) {
+      await mesh.advance(700);
+      await mesh.ask("shop/poller", "refuse").catch(() => {});
+    }
+    await mesh.advance(5000);
+    rounds = 0;
+    await mesh.advance(9000);
+    expect(rounds).toBe(3);
   });
 
   test.each(Object.keys(SENDS))(
