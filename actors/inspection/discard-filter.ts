@@ -1,3 +1,4 @@
+import { inspect } from "node:util";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { DiscardFilter } from "../../api/mesh/dead-letter-api.ts";
 import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
@@ -8,8 +9,11 @@ export function checkDiscardFilter(filter: DiscardFilter): void {
   const isChosen = (id ?? reason ?? target ?? node) !== undefined;
   if (isChosen === (all === true)) {
     const expected = "an id, reason, target or node, or else only all: true";
-    throw new InvalidOptionError("discard: filter", filter, expected);
+    throw new InvalidOptionError("discard: filter", inspect(filter), expected);
   }
+  for (const [field, value] of Object.entries(filter))
+    if (value === undefined)
+      throw new InvalidOptionError(`discard: ${field}`, value, "a value, or no such field");
   if (reason !== undefined && !DEAD_LETTER_REASONS.includes(reason))
     throw new InvalidOptionError(
       "discard: reason",

@@ -1,6 +1,6 @@
 // An ordinary action that awaits calls is cancelled like a run, and learns whether each call had an effect.
 import { describe, expect, test } from "vitest";
-import { defineKind } from "../../dist/index.js";
+import { defineKind, refuse } from "../../dist/index.js";
 import { account, start } from "../support/runs.ts";
 
 let finishWaiting = () => {};
@@ -19,6 +19,9 @@ const hotel = defineKind({
       await new Promise((resolve) => (finishWaiting = resolve));
       return ++ctx.state.booked;
     },
+    giveUp: (ctx) =>
+      new Promise((resolve) => ctx.signal.addEventListener("abort", () => resolve(0))),
+    full: () => refuse("FULL"),
     rest: (ctx) => ctx.sleep(5000),
     booked: (ctx) => ctx.state.booked,
   },
@@ -49,6 +52,7 @@ const BOOKINGS = {
   call: (ctx) => ctx.get(hotel, "h").book(),
   "call with ctx.signal": (ctx) => ctx.get(hotel, "h", { signal: ctx.signal }).book(),
   "call that catches the cancellation and returns": (ctx) => ctx.get(hotel, "h").undo(),
+  "call that returns when its signal aborts": (ctx) => ctx.get(hotel, "h").giveUp(),
   task: (ctx) => ctx.delegate(hotel).book(),
   sleep: (ctx) => ctx.sleep(2000),
 };
@@ -80,6 +84,18 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
     test.each([1, 2])("drops a call that has not begun, with %i workers", async (workers) => {
       const outcome = await stopped(BOOKINGS.call, STOPS[way], { isHotelBusy: true, workers });
       expect(outcome).toEqual(["MESH_CANCELLED", 100, 0]);
+    });
+
+    test("finishes the calls that follow an error, which may be a refund", async () => {
+      const book = async (ctx) => {
+        await ctx
+          .get(hotel, "other")
+          .full()
+          .catch(() => {});
+        await ctx.get(hotel, "h").insist();
+        await ctx.get(account, "b").debit(-30);
+      };
+      expect(await stopped(book, STOPS[way])).toEqual(["booked", 100, 1]);
     });
 
     test("gets the result of a call that has finished anyway", async () => {

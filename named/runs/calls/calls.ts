@@ -159,6 +159,8 @@ export function calling(
   return {
     type,
     name: `${agent}.${action}`,
+    // No operator could finish an ordinary action's refund, because its arguments are not stored.
+    isUncancellable: type === "call" && run.hasSeenError && !run.isRun,
     request: () => (digest ??= digestOf(parts.codec.viewOfTuple(plain, "arguments"))),
     prepare,
     adopt(wait) {

@@ -53,6 +53,7 @@ export async function ordinaryCall(
         ? custodyLog.answerTo(entry, cell, timeoutMs)
         : parts.largeArguments.ask(cell, target, call, kept));
       reply = replyIn(parts, wait, target, call, answer);
+      if (reply instanceof Promise) reply = reply.catch((error) => failIfLost(run, entry, error));
     }
     if (reply instanceof Promise) reply = await reply;
     if (!open.isStopped || Object(reply).wasCancelled !== true) return reply;
@@ -71,6 +72,13 @@ export async function ordinaryCall(
     transaction.endWait();
     if (open.isInterrupted) run.continueSoon();
   }
+}
+
+/** A `catch` would take a call whose large result is lost for one that has failed, and undo what came before it. */
+function failIfLost(run: Run, { name, isUnchanged }: Entry, error: unknown): never {
+  if (isUnchanged !== undefined || Object(error).code !== "MESH_CALL_UNCERTAIN") throw error;
+  const problem = `cannot continue: its call ${JSON.stringify(name)} has run, but a worker was replaced before its large result arrived. Pass an idempotencyKey to make such a call continue`;
+  throw run.refuse("MESH_CALL_UNCERTAIN", problem);
 }
 
 function keyedCall(
