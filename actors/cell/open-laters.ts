@@ -18,6 +18,9 @@ const collected = new FinalizationRegistry<WeakRef<OpenLater>>((later) =>
   later.deref()?.onCollected?.(),
 );
 
+/** How a `later` ends: with its promise's outcome once its changes are saved, or `lost` if that cannot happen. */
+export type LaterEnd = "resolved" | "refused" | "rejected" | "lost";
+
 /** A tell from an agent to itself, which may be part of a loop: see `start-tells.ts`. */
 export interface OwnTell {
   readonly message: unknown;
@@ -47,7 +50,7 @@ export class OpenLater {
   fail: ((error: unknown) => void) | undefined = undefined;
   ownTell: OwnTell | undefined = undefined;
   /** Set if its message is unfinished: see `later-messages.ts`. */
-  finishMessage: ((isSaved: boolean) => void) | undefined = undefined;
+  finishMessage: ((end: LaterEnd) => void) | undefined = undefined;
   /** A rollback has dropped changes that may be those of this promise. */
   mayHaveLostChange = false;
   /** Set once the state has been replaced: whether a continuation has changed the old one since. */
@@ -128,16 +131,16 @@ export function keepMessage(later: OpenLater, finishMessage: OpenLater["finishMe
   if (finishMessage !== undefined) (later.cell.more.laters as OpenLaters).unfinished++;
 }
 
-/** Call when a `later` has settled and its changes are saved (`isSaved`), or when that can no longer happen. */
-export function closeLater(later: OpenLater, isSaved: boolean): void {
+/** Call when a `later` has ended. */
+export function closeLater(later: OpenLater, end: LaterEnd): void {
   const { cell } = later;
   const { laters } = cell.more;
   if (laters?.all.delete(later) !== true) return;
   if (later.finishMessage !== undefined) laters.unfinished--;
-  later.finishMessage?.(isSaved);
+  later.finishMessage?.(end);
   if (laters.all.size === 0) cell.more.laters = undefined;
   count(cell, -1);
-  if (!isSaved) later.ownTell?.resend?.();
+  if (end === "lost") later.ownTell?.resend?.();
 }
 
 function count({ host, self }: AgentCell, change: number): void {
@@ -153,7 +156,7 @@ export function abandonLaters(cell: AgentCell, ending: string, error: MeshError)
   for (const later of all) {
     later.abort(error);
     later.fail?.(error);
-    closeLater(later, false);
+    closeLater(later, "lost");
   }
   const text = `the agent was ${ending} with promises of later() open; ${LOST}`;
   cell.log.warn({ count: all.length }, text);

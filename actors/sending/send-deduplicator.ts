@@ -42,8 +42,8 @@ export class SendDeduplicator {
   readonly #thread: ThreadContext;
   readonly #hooks: SendDeduplicatorHooks;
   readonly #fresh = new Set<TurnSends>();
-  /** By agent. */
-  readonly #left = new Map<number, Left[]>();
+  /** By the {@link nameOf} their message. */
+  readonly #left = new Map<string, Left[]>();
 
   constructor(thread: ThreadContext, hooks: SendDeduplicatorHooks) {
     this.#thread = thread;
@@ -201,7 +201,7 @@ export class SendDeduplicator {
       this.#thread.giveBack(slot);
       return;
     }
-    getOrCreate(this.#left, note.agent, () => []).push({ slot, note });
+    getOrCreate(this.#left, nameOf(note.agent, note), () => []).push({ slot, note });
   }
 
   /** Keeps only the adopted records of these messages, and those of operations, which main may resume. */
@@ -226,16 +226,14 @@ export class SendDeduplicator {
   }
 
   #notesOf(agent: number, slot: number): Left[] {
-    const name = nameOf(agent, this.#nameIn(slot));
-    return (this.#left.get(agent) ?? []).filter(({ note }) => nameOf(agent, note) === name);
+    return this.#left.get(nameOf(agent, this.#nameIn(slot))) ?? [];
   }
 
   /** Drops the records of a message that has ended, whether or not its turn was repeated. */
   forget(slot: number): void {
     if (this.#left.size === 0) return;
     const target = this.#thread.view.custody.targetOf(slot);
-    const name = nameOf(target, this.#nameIn(slot));
-    this.#drop(({ note }) => nameOf(note.agent, note) === name);
+    this.#dropAll(nameOf(target, this.#nameIn(slot)));
   }
 
   /** Drops the records of an ended operation part, by the number of its first attempt. */
@@ -247,9 +245,7 @@ export class SendDeduplicator {
   #open(cell: AgentCell): TurnSends {
     const name = this.#nameOf(cell);
     const { self: agent } = cell;
-    const isOf = ({ note }: Left): boolean =>
-      note.sequence === name.sequence && note.createdMs === name.createdMs;
-    const notes = this.#take(agent, isOf);
+    const notes = this.#left.size === 0 ? [] : this.#take(nameOf(agent, name));
     const brought = broughtSendsAt(this.#thread.view.custody, cell.slot + SLOT_FRAME);
     const left = new Map<number, number>();
     for (const digest of [...brought, ...notes.map(({ note }) => note.digest)])
@@ -314,18 +310,20 @@ export class SendDeduplicator {
     turn.fresh = [];
   }
 
+  /** `isOver` gets one record of each message. */
   #drop(isOver: (left: Left) => boolean): void {
-    for (const agent of this.#left.keys())
-      for (const { slot } of this.#take(agent, isOver)) this.#thread.giveBack(slot);
+    for (const [name, [first]] of this.#left) if (isOver(first)) this.#dropAll(name);
   }
 
-  /** Removes and returns some of an agent's adopted records. */
-  #take(agent: number, isMeant: (left: Left) => boolean): Left[] {
-    const notes = this.#left.get(agent) ?? [];
-    const kept = notes.filter((left) => !isMeant(left));
-    if (kept.length > 0) this.#left.set(agent, kept);
-    else this.#left.delete(agent);
-    return notes.filter(isMeant);
+  #dropAll(name: string): void {
+    for (const { slot } of this.#take(name)) this.#thread.giveBack(slot);
+  }
+
+  /** Removes and returns the adopted records of a message. */
+  #take(name: string): Left[] {
+    const notes = this.#left.get(name) ?? [];
+    this.#left.delete(name);
+    return notes;
   }
 }
 

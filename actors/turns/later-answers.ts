@@ -6,7 +6,7 @@ import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../mailbox/frame
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { firstNameAt } from "../../mailbox/origin-id.ts";
 import type { AgentCell } from "../cell/cell.ts";
-import { closeLater, OpenLater, openLater } from "../cell/open-laters.ts";
+import { closeLater, type LaterEnd, OpenLater, openLater } from "../cell/open-laters.ts";
 import { warnOncePerWorker } from "../cell/warn-once.ts";
 import type { Hooks } from "../hooks.ts";
 import { suspendWait } from "../messaging/ask-cycles.ts";
@@ -86,32 +86,36 @@ export class LaterAnswers {
     };
     const { deadlineMs } = later;
     const timer = Number.isFinite(deadlineMs) ? wheel.schedule(deadlineMs, { onTimer }, 0) : 0;
-    const close = (isSaved: boolean): void => {
+    const close = (end: LaterEnd): void => {
       if (timer !== 0) wheel.cancel(timer);
-      closeLater(later, isSaved);
+      closeLater(later, end);
     };
     // No closure of this method may refer to `promise`, or it would never be collected.
     later.onCollected = (): void =>
       hooks.freezeGate.whenRunning(() => {
         if (!cell.alive) return;
         recipient.expire();
-        close(false);
+        close("lost");
       });
-    const settle = (deliver: () => void): void => {
+    const settle = (end: LaterEnd, deliver: () => void): void => {
       saveChanges(this.#parts, later, isDurable, (error) => {
         if (error !== undefined) recipient.fail(error);
         else if (isDurable || recipient.needsDisk()) this.#whenOnDisk(deliver);
         else deliver();
-        close(error === undefined);
+        close(error === undefined ? end : "lost");
       });
     };
-    const onSettled = (deliver: () => void): void => {
+    const onSettled = (end: LaterEnd, deliver: () => void): void => {
       later.onCollected = undefined;
-      hooks.freezeGate.whenRunning(() => cell.alive && settle(deliver));
+      hooks.freezeGate.whenRunning(() => cell.alive && settle(end, deliver));
     };
     promise.then(
-      (outcome) => onSettled(recipient.prepare(outcome)),
-      (error) => onSettled(() => recipient.fail(error ?? new Error("rejected without a reason"))),
+      (outcome) =>
+        onSettled(isRefusal(outcome) ? "refused" : "resolved", recipient.prepare(outcome)),
+      (error) =>
+        onSettled(isRefusal(error) ? "refused" : "rejected", () =>
+          recipient.fail(error ?? new Error("rejected without a reason")),
+        ),
     );
     return later;
   }

@@ -10,12 +10,17 @@ import * as Frame from "../../mailbox/frame-fields.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { Checkpoints } from "../cell/checkpoints.ts";
+import type { LaterEnd } from "../cell/open-laters.ts";
 import type { Hooks } from "../hooks.ts";
 import type { ActorLifecycle } from "../lifecycle/actor-lifecycle.ts";
 import type { DeadLetterRouter } from "../messaging/dead-letter-router.ts";
 import { DeadLetterCode } from "../sending/dead-letter-code.ts";
 import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
 import type { ThreadContext } from "../thread/context.ts";
+
+const { FAILED, REFUSED } = DeadLetterCode;
+const UNCERTAIN =
+  "messages became the dead letter uncertain, because a crash or a stop cut off their later() after their turn had changed or sent something";
 
 /** In `hash` of such a message. No tell needs that field after its turn has begun. */
 const IN_LATER = 1;
@@ -56,6 +61,7 @@ export class LaterMessages {
     const { thread, deduplicator, deadLetterRouter } = this.#parts;
     const type = thread.view.custody.typeOf(slot);
     if (!deduplicator.mayBeOpen(type) || !deduplicator.hasHadEffects(cell.self, slot)) return true;
+    thread.drops.note(UNCERTAIN, cell.label);
     deadLetterRouter.deadLetter(slot, DeadLetterCode.UNCERTAIN);
     return false;
   }
@@ -70,10 +76,9 @@ export class LaterMessages {
   }
 
   /**
-   * Call after that commit. Finishes the turn's message, or returns the function that does. That takes whether the promise
-   * has settled and its changes are saved.
+   * Call after that commit. Finishes the turn's message, or returns the function that does.
    */
-  keep(cell: AgentCell): ((isSaved: boolean) => void) | undefined {
+  keep(cell: AgentCell): ((end: LaterEnd) => void) | undefined {
     const { thread, hooks, lifecycle, deduplicator, deadLetterRouter } = this.#parts;
     const { slot, self } = cell;
     if (!this.#isKept(cell)) {
@@ -83,15 +88,15 @@ export class LaterMessages {
     const dropRecords = deduplicator.outlastTurn(cell);
     const endAttempt = hooks.journal?.attempts?.outlastTurn(self);
     markAsInLater(thread.view.custody, slot);
-    return (isSaved) => {
+    return (end) => {
       endAttempt?.();
       // The next start has the message and its records.
-      if (!isSaved && lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING) return;
+      if (end === "lost" && lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING) return;
       hooks.journal?.flush?.mark(self);
       // Thousands of promises may settle at once, and only the end of an unhandled message can wait for space.
-      if (isSaved) this.#finish(slot, hooks.journal?.hasRoom === true);
-      else deadLetterRouter.deadLetter(slot, DeadLetterCode.FAILED);
-      dropRecords(isSaved);
+      if (end === "resolved") this.#finish(slot, hooks.journal?.hasRoom === true);
+      else deadLetterRouter.deadLetter(slot, end === "refused" ? REFUSED : FAILED);
+      dropRecords(end === "resolved");
       thread.nudge();
     };
   }

@@ -23,7 +23,7 @@ export type DeadLetterReason =
    * sent something. A replay may repeat that.
    */
   | "uncertain"
-  /** Its turn threw or was cut short by a restart, a stop or a `kill`. A stored state has none of its changes. */
+  /** Its turn threw or was cut short by a restart, a stop or a `kill`. A stored state has none of its changes, unless its `later` has failed. */
   | "failed";
 
 export interface DeadLetter {

@@ -220,6 +220,7 @@ function redeliver(
     .map((slot) => Frame.target(words, slot + SLOT_FRAME));
   if (held.length > 0) replaySuspects(dispatcher, held);
   const receivers = new Set<number>();
+  const logged = new Set<number>();
   for (const slot of messages) {
     if (isOverflowed(slot)) {
       redeliverOverflowed(dispatcher, slot, receivers);
@@ -232,11 +233,13 @@ function redeliver(
     if (suspects.has(slot)) {
       const deaths = words[slot + SLOT_DEATHS];
       const agent = isOperation ? hungAgent : Frame.target(words, at);
-      const address = addressIn(view, agent);
-      ports.log.warn(
-        { actor: address, deaths },
-        "a worker or the process died while this agent had a turn; deaths counts only those during this message",
-      );
+      // An agent may have thousands of messages in promises of `later`.
+      if (!logged.has(agent) || poison.has(slot))
+        ports.log.warn(
+          { actor: addressIn(view, agent), deaths, isPoison: poison.has(slot) },
+          "a worker or the process died while this agent had a turn; deaths counts only those during this message",
+        );
+      logged.add(agent);
       if (poison.has(slot)) {
         if (!isOperation) {
           deadLetterRouter.deadLetter(slot, DeadLetterCode.POISON);

@@ -261,6 +261,19 @@ describe("a message that is answered with later", () => {
     });
   });
 
+  test.each([
+    ["failed", () => Promise.reject(new Error("down"))],
+    ["refused", () => Promise.reject(refuse("NO"))],
+    ["refused", () => Promise.resolve(refuse("NO"))],
+  ])("is the dead letter %s if its promise ends so", async (reason, book) => {
+    const { mesh, reasons } = await start({ ledger: stored({}, () => later(book())) });
+    SENDS.durable(mesh);
+    await mesh.advance(100);
+    await mesh.crash();
+    await mesh.advance(100);
+    expect(reasons()).toEqual([reason]);
+  });
+
   /** An agent whose hooks begin a loop. Each round calls `begin`, and `end` three seconds later. */
   function poller(begin, end) {
     const startLoop = (state, ctx) => {
