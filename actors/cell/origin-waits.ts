@@ -36,6 +36,9 @@ export class OriginWaits {
   readonly #byCode = new WeakMap<object, Reader>();
   /** The handlers of `ctx.become`, which may get a new closure in each turn. */
   readonly #byText = new Map<string, Reader>();
+  /** Each marked tell asks for its handler, which is mostly that of the one before. */
+  #lastCode: object | undefined = undefined;
+  #lastReader: Reader | undefined = undefined;
   /** The messages below this rank are on disk, with all that led to them. */
   #safeRank = 0;
   /** The waits that are over once the shared store has what is on disk. */
@@ -69,7 +72,11 @@ export class OriginWaits {
 
   /** Whether `code`, a function or an object of functions, has to {@link wait} for an unsafe message. */
   mayRead(code: object): boolean {
-    return this.#readerOf(code).readsId !== false;
+    if (code !== this.#lastCode) {
+      this.#lastReader = this.#readerOf(code);
+      this.#lastCode = code;
+    }
+    return this.#lastReader?.readsId !== false;
   }
 
   /**
