@@ -17,9 +17,6 @@ const RETRY_MS = 1;
 /** Polling interval of the waits that depend on the shared store, ms. */
 const COPY_POLL_MS = 20;
 
-/** Maximum number of texts that a thread remembers. A program has more only if it generates its handlers. */
-const MAX_TEXTS = 1024;
-
 /** A handler or an action. */
 interface Reader {
   readonly namesId: boolean;
@@ -34,8 +31,6 @@ export class OriginWaits {
   /** The journal's control words. */
   readonly #control: Int32Array;
   readonly #byCode = new WeakMap<object, Reader>();
-  /** The handlers of `ctx.become`, which may get a new closure in each turn. */
-  readonly #byText = new Map<string, Reader>();
   /** Each marked tell asks for its handler, which is mostly that of the one before. */
   #lastCode: object | undefined = undefined;
   #lastReader: Reader | undefined = undefined;
@@ -70,13 +65,17 @@ export class OriginWaits {
     );
   }
 
-  /** Whether `code`, a function or an object of functions, has to {@link wait} for an unsafe message. */
-  mayRead(code: object): boolean {
+  /**
+   * Whether `code`, a function or an object of functions, has to {@link wait} for an unsafe message. With `isTried`, it has
+   * had other messages, and its first one need not wait to show whether it reads the id.
+   */
+  mayRead(code: object, isTried = false): boolean {
     if (code !== this.#lastCode) {
       this.#lastReader = this.#readerOf(code);
       this.#lastCode = code;
     }
-    return this.#lastReader?.readsId !== false;
+    const { readsId, namesId } = this.#lastReader as Reader;
+    return readsId ?? (namesId || !isTried);
   }
 
   /**
@@ -131,12 +130,7 @@ export class OriginWaits {
     const known = this.#byCode.get(code);
     if (known !== undefined) return known;
     const functions = [code, ...Object.values(code)].filter((each) => typeof each === "function");
-    const text = functions.join();
-    // Other handlers may have one text and different code, because a wrapper has made them.
-    const isShared = typeof code === "function" && "receive" in code;
-    const shared = isShared ? this.#byText.get(text) : undefined;
-    const reader = shared ?? { namesId: text.includes("originId"), readsId: undefined };
-    if (isShared && this.#byText.size < MAX_TEXTS) this.#byText.set(text, reader);
+    const reader = { namesId: functions.join().includes("originId"), readsId: undefined };
     this.#byCode.set(code, reader);
     return reader;
   }
