@@ -49,7 +49,7 @@ export interface StartTellsParts {
   readonly checkpoints: { has(agent: number): boolean };
 }
 
-/** Finds the tells of `init` and `restore` that repeat one which waits for the same agent. */
+/** Finds the messages that `init` and `restore` send to their own agent although an equal one already waits. */
 export class StartTells {
   readonly arrivals: SectorArrivals;
   readonly #parts: StartTellsParts;

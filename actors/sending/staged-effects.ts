@@ -59,7 +59,7 @@ export interface StagedEffectsPorts {
 }
 
 /**
- * The events of open turns, and the tells of those that defer them, with the asks and tasks that must not overtake those. Each is
+ * What open turns have not sent yet: their events, their deferred tells, and the asks and tasks that follow those tells. Each is
  * encoded at the call, and is in this heap alone until it leaves, so a rollback or a worker's death takes it back. An open turn
  * has one list, in the order of its calls.
  */

@@ -190,7 +190,7 @@ export class UnsentMessages implements TimerTarget {
     this.#pausing = undefined;
   }
 
-  /** Only the turn's own tells are taken back. A message that does not fit waits like any other send. */
+  /** Only the turn's own tells are dropped. A message that does not fit waits like any other send. */
   #sendStaged(entry: WaitingSend, cell: AgentCell, areTellsDropped: boolean): void {
     if (areTellsDropped && entry.turn !== undefined) {
       entry.receipt?.settle("dropped");
@@ -210,7 +210,7 @@ export class UnsentMessages implements TimerTarget {
     this.retrySoon();
   }
 
-  /** Takes back the tells of the agent's open turn that wait in the backlog. */
+  /** Removes the open turn's tells from the backlog. */
   withdrawTells({ extras, sendsWaiting }: AgentCell): void {
     const turn = extras?.sends;
     if (turn === undefined || sendsWaiting === 0) return;

@@ -68,7 +68,7 @@ interface DeliveredRequest {
   readonly arrival: number;
 }
 
-/** A tell of `init` or `restore` to its own agent. */
+/** A message that `init` or `restore` sends to its own agent. */
 export type StartTell = readonly [agent: number, message: unknown];
 
 /** Lists the {@link StartTell}s that the agents' next start will make again. */

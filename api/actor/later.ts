@@ -24,9 +24,9 @@ export interface Later {
  *
  * Read `ctx.envelope` and `ctx.signal` in the handler and pass them on, and let a callback or a queued job `tell` its agent.
  *
- * - A rejection is the asker's error, and restarts nothing. After a `tell` it is logged.
+ * - A rejection is the asker's error, and restarts nothing. After a `tell` it is logged, and a durable message becomes a dead letter.
  * - The asks that the promise awaits do not block the agent, so they close no cycle.
- * - The promise is lost if the agent restarts or stops. A durable message is then redelivered, or becomes a dead letter.
+ * - The promise is lost if the agent restarts or stops. A durable message then becomes a dead letter; after a crash it may be redelivered.
  *
  * docs/later.md has its deadlines and limits, and says when its changes to the state are saved.
  *

@@ -241,7 +241,7 @@ export class NodeGateway implements Gateway {
   }
 
   /**
-   * Whether the message is an ask or a volatile tell of a fixed agent, whose changes count only once the journal's copy has
+   * Whether the message is an ask or a volatile tell from a fixed agent, whose changes count only once the journal's copy has
    * them. Those have no mark, so the sender decides whether they may show such a change. Any other tell would be marked.
    */
   #sharesSendersFate(slot: number): boolean {
@@ -469,7 +469,7 @@ export class NodeGateway implements Gateway {
     this.#lostSectors.delete(sector);
   }
 
-  /** Drops the held tells of agents to themselves that equal these, one for one. Stored ones stay. */
+  /** For each of these messages, drops one equal held tell from its agent to itself. Stored tells stay. */
   dropOwnTells(tells: readonly StartTell[]): void {
     if (tells.length === 0) return;
     const { words, bytes } = this.#thread.view.custody;

@@ -76,11 +76,11 @@ export class MessageDraw {
     return [
       ...watchers.map((to) => send(to, [{ do: "watch", agent: mortal }])),
       { do: "pass", ms: this.#chance.pick([0, 20]) },
-      send(mortal, this.#farewell(watchers)),
+      send(mortal, this.#stepsBeforeStop(watchers)),
     ];
   }
 
-  #farewell(watchers: string[]): Step[] {
+  #stepsBeforeStop(watchers: string[]): Step[] {
     const tell = (to) => this.#send(MAX_DEPTH, { via: "tell", to });
     return [...watchers.flatMap((to) => [tell(to), tell(to)]), { do: "stop" }];
   }
@@ -167,7 +167,7 @@ export class MessageDraw {
     const isShared = !this.#program.hasNodes && other !== parent;
     const notice = isShared ? this.#bare({ via: "tell", to: other }) : undefined;
     const early = chance.happens(0.5) ? [{ do: "sleep", ms: chance.below(30) }] : [];
-    const last = this.#farewell(isShared ? [parent, other] : [parent]);
+    const last = this.#stepsBeforeStop(isShared ? [parent, other] : [parent]);
     return { do: "spawn", notice, message: this.#bare({ via: "tell", to: CHILD, early, last }) };
   }
 }

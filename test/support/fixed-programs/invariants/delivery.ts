@@ -56,7 +56,7 @@ export const stopKeepsTells: Invariant = {
 
 export const stableOriginId: Invariant = {
   name: "originId is unique, and no crash changes it",
-  needs: ["a tell of a stored change is delivered again"],
+  needs: ["a stored turn's tell is redelivered"],
   check(history, { fail, saw }) {
     const byId = new Map<string, Turn>();
     for (const turn of history.all("turn")) {
@@ -69,7 +69,7 @@ export const stableOriginId: Invariant = {
       if ((message.isKept || first.send === send) && first.originId !== originId)
         fail(`${key} has two originIds`, first, turn);
       if (!send.isAtomic || message.via !== "tell" || send.turn.change === undefined) continue;
-      if (first.host !== turn.host) saw("a tell of a stored change is delivered again");
+      if (first.host !== turn.host) saw("a stored turn's tell is redelivered");
       // If the sender's turn is undone, its caller's retry makes the tell again with another id.
       if (!message.durable && !history.stands(send.turn))
         fail(`the originId of ${key} is read, and the turn that sent it is undone`, turn);
