@@ -13,6 +13,7 @@ import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { TimerTarget } from "../thread/timer-wheel.ts";
 import type { DeadLetterRouter } from "./dead-letter-router.ts";
+import { takeOvertaken } from "./overtaken-messages.ts";
 
 /** Flags, shifted to their positions in a frame's type word. */
 const TRACED = FrameFlag.TRACED << 16;
@@ -81,6 +82,13 @@ export class ClosedMailboxes implements TimerTarget {
       this.#dead.push(code);
       this.#continueSoon();
     }
+  }
+
+  /** Makes dead letters of what a takeover has overtaken in the mailboxes of the halted agents from `from` up to `to`. */
+  dropOvertaken(from: number, to: number): void {
+    for (let agent = from; agent < to; agent++)
+      for (const entry of takeOvertaken(this.#thread, agent))
+        this.deadLetter(entry, DeadLetterCode.OVERTAKEN);
   }
 
   onTimer(): void {

@@ -18,6 +18,7 @@ export const DeadLetterCode = {
   REFUSED: 14,
   UNCERTAIN: 15,
   FAILED: 16,
+  OVERTAKEN: 17,
 } as const;
 
 /** The `operation` of a DEAD_LETTER frame is its code, plus this many times the number of letters that were not listed. */

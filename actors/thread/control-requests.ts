@@ -59,6 +59,8 @@ export interface MoveRequest extends IndexRange {
   readonly holdSinceMs?: number;
   /** With `move-in`: the number of the {@link DeliveredRequest} that follows. */
   readonly arrival?: number;
+  /** With `move-out`: another node has taken the agents over from the journal's copy. */
+  readonly isLost?: boolean;
 }
 
 /** Follows the messages that have waited for an arriving sector, on their lane. */

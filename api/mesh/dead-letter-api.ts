@@ -24,7 +24,9 @@ export type DeadLetterReason =
    */
   | "uncertain"
   /** Its turn threw or was cut short by a restart, a stop or a `kill`. A stored state has none of its changes, unless its `later` has failed. */
-  | "failed";
+  | "failed"
+  /** It waited on a node that was cut off, and its agent's next node has got a later, stored message of its sender. */
+  | "overtaken";
 
 export interface DeadLetter {
   readonly id: number;

@@ -19,6 +19,7 @@ export const DEAD_LETTER_REASONS: readonly DeadLetterReason[] = [
   "refused",
   "uncertain",
   "failed",
+  "overtaken",
 ];
 
 /**

@@ -129,6 +129,7 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
         return inbox.closed.progress;
       case "move-out":
         sectorCoordinator.leave(sectorOf(view.topology, request.from));
+        if (request.isLost) inbox.closed.dropOvertaken(request.from, request.to);
         for (let agent = request.from; agent < request.to; agent++) lifecycle.leave(agent, OFFLINE);
         inbox.embargoed.forward(request.from, request.to);
         hooks.named?.release(sectorOf(view.topology, request.from));

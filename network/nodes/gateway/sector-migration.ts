@@ -334,19 +334,20 @@ export class SectorMigration {
   }
 
   /**
-   * Removes the halted agents, and reroutes their messages, except those that the next node has `repeated` without waiting
-   * for them. False if the sector has come back in the meantime.
+   * Removes the halted agents, and reroutes their messages. `repeated` is given for a lost sector, and has those that the
+   * next node has made again without waiting for them. False if the sector has come back in the meantime.
    */
-  async #endDeparture(sector: number, repeated: readonly StartTell[] = []): Promise<boolean> {
+  async #endDeparture(sector: number, repeated?: readonly StartTell[]): Promise<boolean> {
     const { map, rows, gateway, thread } = this.#ports;
     map.allowForwarding(sector, thread.ports.clock.nowMs());
-    await Promise.all(this.#commandClusters(sector, { verb: "move-out", states: "none" }));
+    const isLost = repeated !== undefined;
+    await Promise.all(this.#commandClusters(sector, { verb: "move-out", states: "none", isLost }));
     await this.#collectBacklog(sector);
     rows.leaving.delete(sector);
     if (map.isHere(sector)) return false;
     map.placeLeads(sector, false);
     rows.vacate(sector);
-    gateway.dropOwnTells(repeated);
+    if (isLost) gateway.dropOwnTells(repeated);
     gateway.moved(sector);
     return true;
   }
