@@ -62,6 +62,11 @@ function copyMany(
   count: number,
 ): void {
   const end = (word + count) | 0;
+  // V8 copies shared memory byte by byte unless both ranges are aligned alike.
+  if (4 * count > BY_WORDS && ((word ^ toWord) & 1) === 0) {
+    words.set(source.subarray(word, end), toWord);
+    return;
+  }
   let from = word | 0;
   let to = toWord | 0;
   for (; ((from + 8) | 0) <= end; from = (from + 8) | 0, to = (to + 8) | 0) {

@@ -22,7 +22,7 @@ function parts(shapes: readonly Shape[]) {
     padded.set(bytes);
     return reader.read(new Int32Array(padded.buffer), 0, bytes.length);
   };
-  return { writer, packr, read };
+  return { writer, packr, reader, read };
 }
 
 function codecs(): PayloadCodec[] {
@@ -80,7 +80,39 @@ describe("small values", () => {
       expect(Buffer.compare(bytes, packr.pack(value))).toBe(0);
       expect(read(bytes)).toEqual(value);
     }
-    expect(read(packr.pack("é".repeat(40)))).toBe(UNREAD);
+  });
+
+  test("may have text beyond ASCII, unless it is invalid or begins with a byte order mark", () => {
+    const { packr, read } = parts(SHAPES);
+    for (const character of ["é", "€", "😀"])
+      for (let length = 1; length < 100; length++) {
+        const value = { t: character.repeat(length), n: 1 };
+        expect(read(packr.pack(value))).toEqual(value);
+      }
+    for (const length of [2, 20, 40]) {
+      const bytes = packr.pack("é".repeat(length));
+      bytes[bytes.length - 1] = 0xff;
+      expect(read(bytes)).toBe(UNREAD);
+      expect(read(packr.pack(`\ufeff${"x".repeat(length)}`))).toBe(UNREAD);
+    }
+  });
+
+  test("are read at any length while they are nearly all text", () => {
+    const { packr, reader } = parts(SHAPES);
+    const chat = Array.from({ length: 40 }, (_, n) => ({ t: `${"Привет 😀 ".repeat(40)}${n}`, n }));
+    const bytes = packr.pack(chat);
+    expect(reader.readBytes(bytes)).toEqual(chat);
+    for (const cut of [1, 2, 700]) expect(reader.readBytes(bytes.subarray(0, -cut))).toBe(UNREAD);
+    const numbers = { t: chat[0].t, n: Array(1000).fill(0.5) };
+    expect(reader.readBytes(packr.pack(numbers))).toBe(UNREAD);
+  });
+
+  test("have no long text with a lone surrogate or a byte order mark", () => {
+    const { writer } = parts(SHAPES);
+    const text = "Привет ".repeat(500);
+    for (const t of [`${text}\ud800`, `\udc00${text}`, `\ufeff${text}`])
+      expect(writer.write({ t })).toBe(NOT_SMALL);
+    expect(writer.write({ t: `${text}\ufffd` })).not.toBe(NOT_SMALL);
   });
 
   test("may be long, and have any well-formed text and dates", () => {
