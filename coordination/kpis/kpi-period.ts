@@ -102,9 +102,11 @@ export interface KpiPeriodJson {
   readonly recoveries: readonly (readonly [count: number, sumMs: number, longestMs: number])[];
 }
 
+const NO_COUNTS = Object.fromEntries(COUNTS.map((name) => [name, 0])) as Counts;
+
 /** Counts the events of one period. */
 export class KpiPeriod {
-  readonly #counts = Object.fromEntries(COUNTS.map((name) => [name, 0])) as Counts;
+  readonly #counts = { ...NO_COUNTS };
   #measuredMs = 0;
   #availableMs = 0;
   /** The owning `KpiStats`'s version at this period's last change. */
