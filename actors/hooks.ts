@@ -73,6 +73,8 @@ export interface Cycle {
   finish(slot: number, handled: boolean): void;
   /** Takes a bounded number of frames from each lane; returns how many in all. */
   drainLanes(): number;
+  /** Takes what the other workers have sent so far, apart from urgent frames; returns the number of frames. */
+  drainWorkers(): number;
 }
 
 /** This thread's pending asks. Implemented by `PendingAsks`. */
@@ -129,6 +131,10 @@ export interface LifecycleHooks {
 
 /** Resumes and ends open turns. Implemented by `TurnRunner`. */
 export interface TurnHooks {
+  /** Calls `work` in this cycle, after the acts that are due and before the other turns. */
+  runAfterActs(work: () => void): void;
+  /** Runs the messages of the `RunNextQueue`, or moves them into their mailboxes. Returns the number of turns. */
+  runQueued(): number;
   /** Queues an agent that has messages, if it can take a turn. */
   wake(agent: number): void;
   /** Keeps the cell's turn open until the promise settles, as if its handler had returned it. */
@@ -201,6 +207,8 @@ export interface OperationTurns {
   respond(slot: number, agent: number, result: Result): void;
   /** An agent's turn of the operation in `slot` has ended: +1, −1, or 0 when its handler threw. */
   note(slot: number, agent: number, trinary: number): void;
+  /** The fast path of `note`: an agent of a batch has acted at `atMs` of the mesh clock. */
+  noteActed(slot: number, agent: number, atMs: number): void;
   /** The fast path of `respond` and `note`: an agent of an immediate operation is READY, without a value. */
   noteReady(slot: number, agent: number): void;
   /**
@@ -322,6 +330,8 @@ export interface FlushHooks {
   addFrame(memory: FrameMemory, word: number): void;
   /** The same for a header, whose `length` bytes of payload are at word `at` of `from`. */
   addPrepared(header: Header, from: Int32Array, at: number, length: number): void;
+  /** See `actors/rehearsal/rehearsal.ts`. Returns the function that undoes the scene. */
+  beginRehearsal(): () => void;
 }
 
 /** Notes the turns of recovered messages, so that one which ends the process is found. Implemented by `AttemptFile`. */
@@ -421,6 +431,10 @@ export interface JournalHooks {
   ended(agent: number): void;
   /** How a journaled operation ended at an agent. */
   outcome(operation: number, agent: number, outcome: number): void;
+  /** Whether the ring has less than half of its space, apart from what {@link hasRoom} needs. */
+  readonly isHalfFull: boolean;
+  /** Keeps space for `count` outcomes that the open cycle has yet to add. */
+  expectOutcomes(count: number): void;
   /** Journals the start of an operation; false if there is no space. */
   opened(operation: number, plan: Uint8Array): boolean;
   closed(operation: number): boolean;

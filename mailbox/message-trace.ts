@@ -33,8 +33,11 @@ const CALL_WORDS = 4;
 const CALL_SOURCE = 2;
 const CALL_HASH = 3;
 
+/** An entry that nothing reads, for the messages of a rehearsal. */
+const SPARE_AT = CALLS_AT + TRACED * CALL_WORDS;
+
 /** Bytes of one thread's trace. */
-export const TRACE_BYTES: number = (CALLS_AT + TRACED * CALL_WORDS) * 4;
+export const TRACE_BYTES: number = (SPARE_AT + ENTRY_WORDS) * 4;
 
 /** A message as recorded by its sender's thread. */
 export interface TracedMessage {
@@ -57,6 +60,9 @@ export class MessageTrace {
   readonly #doubles: readonly Float64Array[];
   readonly #ownWords: Int32Array;
   readonly #ownDoubles: Float64Array;
+  /** Where {@link note} writes: the first entry's word, and a mask for the entry's number. */
+  #notesAt = SPARE_AT;
+  #mask = 0;
   #calls = 0;
 
   constructor(memory: readonly SharedArrayBuffer[], thread: number) {
@@ -64,6 +70,19 @@ export class MessageTrace {
     this.#doubles = memory.map((buffer) => new Float64Array(buffer));
     this.#ownWords = this.#words[thread];
     this.#ownDoubles = this.#doubles[thread];
+    this.#noteInRing();
+  }
+
+  #noteInRing(): void {
+    this.#notesAt = 0;
+    this.#mask = TRACED - 1;
+  }
+
+  /** See `actors/rehearsal/rehearsal.ts`. Returns the function that undoes the scene. */
+  beginRehearsal(): () => void {
+    this.#notesAt = SPARE_AT;
+    this.#mask = 0;
+    return () => this.#noteInRing();
   }
 
   /** Records a message that this thread sends; a `cause` of 0 means none. Allocates nothing. */
@@ -77,7 +96,7 @@ export class MessageTrace {
     causedBy: number,
     causedOn: number,
   ): void {
-    const word = entryOf(sequence) * ENTRY_WORDS;
+    const word = this.#notesAt + (sequence & this.#mask) * ENTRY_WORDS;
     const double = word >>> 1;
     const words = this.#ownWords;
     const doubles = this.#ownDoubles;
@@ -103,7 +122,7 @@ export class MessageTrace {
   /** The recorded calls of named agents on all threads. */
   *calls(): Generator<{ source: number; sequence: number; hash: number }> {
     for (const [thread, words] of this.#words.entries())
-      for (let at = CALLS_AT; at < words.length; at += CALL_WORDS) {
+      for (let at = CALLS_AT; at < SPARE_AT; at += CALL_WORDS) {
         const sequence = this.#doubles[thread][at >>> 1];
         if (sequence > 0)
           yield { source: words[at + CALL_SOURCE], sequence, hash: words[at + CALL_HASH] };

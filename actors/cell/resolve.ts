@@ -22,8 +22,8 @@ export function fromUser<Target>(topology: Topology, target: Target): Target {
 
 /** Index of a row, a child's ref or an address; UnknownActorError when the mesh has no such agent. */
 export function resolve(thread: ThreadContext, target: number | string): number {
-  const { topology } = thread.view;
-  const isAgent = typeof target === "number" && target >>> 0 === target && target < topology.agents;
+  const isAgent =
+    typeof target === "number" && target >>> 0 === target && target < thread.fixedRows;
   return isAgent ? target : resolveOther(thread, target);
 }
 

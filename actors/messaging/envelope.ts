@@ -114,7 +114,8 @@ export class SlotEnvelope implements TurnEnvelope {
     this.#agent = self;
     this.#cells = cells;
     this.#origins = hooks.journal?.origins;
-    if (isOperation) thread.hiddenClasses.keep("envelope", this);
+    // Only a large operation needs that, and it has such an agent.
+    if (isOperation && self % 256 === 0) thread.hiddenClasses.keep("envelope", this);
   }
 
   detach(): void {

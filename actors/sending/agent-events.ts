@@ -32,17 +32,21 @@ export class AgentEvents {
     this.#posts = posts;
   }
 
+  /** The encoded bytes of the events that have been posted, and wait for the disk, their lane or T. */
+  get waitingBytes(): number {
+    if (this.#embargoEndMs < this.#thread.nowMs) this.#embargoedBytes = 0;
+    return this.#embargoedBytes + this.#posts.waitingEventBytes;
+  }
+
   /**
    * Encodes an event into the codec's scratch buffer and returns its length, bytes. `stagedBytes` are those of the events of open
    * turns. Throws what encoding throws, PayloadTooLargeError or TurnLimitError.
    */
   encode(event: EmittedEvent, stagedBytes: number): number {
-    const { codec, plan, nowMs } = this.#thread;
+    const { codec, plan } = this.#thread;
     const length = codec.encode(event, "event");
     if (length > plan.maxPayloadBytes) throw new PayloadTooLargeError(length, plan.maxPayloadBytes);
-    if (this.#embargoEndMs < nowMs) this.#embargoedBytes = 0;
-    const waitingBytes = stagedBytes + this.#embargoedBytes + this.#posts.waitingEventBytes;
-    if (waitingBytes + length <= MAX_WAITING_EVENT_BYTES) return length;
+    if (stagedBytes + this.waitingBytes + length <= MAX_WAITING_EVENT_BYTES) return length;
     throw new TurnLimitError(
       `the event ${JSON.stringify(event.name)} of ${event.agent} was refused, because ${MAX_WAITING_EVENT_BYTES} bytes of its worker's ` +
         "events wait for their listeners; emit less at once, or make the listeners faster",
@@ -55,7 +59,8 @@ export class AgentEvents {
     const { journal, operations } = this.#hooks;
     const { self, slot } = cell;
     const isMarked = cell.isMarked || journal?.flush?.isAheadOfDisk(self) === true;
-    const isAct = slot !== 0 && operations.has(slot) && operations.isActing(slot, self);
+    const isOfOperation = slot !== 0 && operations.has(slot);
+    const isAct = isOfOperation && (operations.isActing(slot, self) || this.#thread.isRehearsing);
     // Only an act's events can leave before their turn is stored, and so repeat with it.
     const repeat = isAct ? frameFlags(view.custody.typeOf(slot)) & FrameFlag.REDELIVERED : 0;
     const flags = isMarked ? FrameFlag.MARKED | repeat : 0;

@@ -8,11 +8,20 @@ const RETRY_MS = 1;
 /** The effects of acts that ran ahead, while they wait on their receivers' thread for T. Those of one T keep their order. */
 export class EmbargoedEffects<Effect> implements TimerTarget {
   readonly #thread: ThreadContext;
-  readonly #deliver: (effects: readonly Effect[]) => number;
+  readonly #deliver: (effects: Effect[]) => number;
   readonly #byEmbargo = new Map<number, Effect[]>();
+  readonly #whenDue: (release: () => void) => void;
 
-  /** `deliver` returns how many of the effects it has taken. It gets the others again a little later. */
-  constructor(thread: ThreadContext, deliver: (effects: readonly Effect[]) => number) {
+  /**
+   * `deliver` returns how many of the effects it has taken. It gets the others again a little later. `whenDue` may put a
+   * delivery off until later in the cycle.
+   */
+  constructor(
+    thread: ThreadContext,
+    deliver: (effects: Effect[]) => number,
+    whenDue = (release: () => void): void => release(),
+  ) {
+    this.#whenDue = whenDue;
     this.#thread = thread;
     this.#deliver = deliver;
   }
@@ -38,12 +47,16 @@ export class EmbargoedEffects<Effect> implements TimerTarget {
   }
 
   onTimer(embargo: number): void {
-    const effects = this.#byEmbargo.get(embargo | 0);
+    this.#whenDue(() => this.#release(embargo | 0));
+  }
+
+  #release(embargo: number): void {
+    const effects = this.#byEmbargo.get(embargo);
     if (effects === undefined) return;
-    this.#byEmbargo.delete(embargo | 0);
+    this.#byEmbargo.delete(embargo);
     const taken = this.#deliver(effects);
     if (taken < effects.length)
-      this.#wait(embargo | 0, effects.slice(taken), this.#thread.nowMs + RETRY_MS);
+      this.#wait(embargo, effects.slice(taken), this.#thread.nowMs + RETRY_MS);
   }
 
   /** Removes and returns all effects, because the thread ends. */

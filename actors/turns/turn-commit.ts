@@ -62,16 +62,22 @@ export class TurnCommit {
       return false;
     }
 
-    const isDurable = action === undefined ? cell.behavior.durable === true : action.isDurable;
+    const isDurable = action === undefined ? cell.handlers.isDurable : action.isDurable;
     if (cell.isMarked) this.#hooks.journal?.flush?.mark(self);
     if (answer !== undefined) this.#answer(cell, answer, isDurable, snapshot);
     if (snapshot !== 0) {
-      const isJournaled = isDurable || this.needsJournal(cell, cell.slot);
+      // An operation's outcome brings the cycle's flush, and that has the states of fixed agents.
+      const isFlushed = action === undefined && this.#isOperation(cell);
+      const isJournaled = isDurable || (!isFlushed && this.needsJournal(cell, cell.slot));
       checkpoints.commitSnapshot(self, snapshot, isDurable, isJournaled);
       action?.listener?.onSnapshot(cell.state);
     }
     if (cell.stagedIn !== undefined) this.#outbox.staged.sendAll(cell);
     return true;
+  }
+
+  #isOperation({ slot }: AgentCell): boolean {
+    return this.#thread.view.custody.kindOf(slot) === FrameKind.OPERATION;
   }
 
   /** Drops the events of a turn that does not commit, and its tells that have not left. */
@@ -85,7 +91,7 @@ export class TurnCommit {
     const type = this.#thread.view.custody.typeOf(slot);
     return (
       (frameFlags(type) & FrameFlag.DURABLE) !== 0 ||
-      cell.behavior.durable === true ||
+      cell.handlers.isDurable ||
       (frameKind(type) === FrameKind.OPERATION && this.#hooks.operations.isJournaled(slot))
     );
   }

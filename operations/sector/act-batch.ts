@@ -1,19 +1,22 @@
-import type { AgentCell } from "../../actors/cell/cell.ts";
+import type { CellTable, Range } from "../../actors/cell/cell-table.ts";
 import type { Hooks } from "../../actors/hooks.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { NOT_DEFERRED, type TurnRunner } from "../../actors/turns/turn-runner.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
+import type { Burst } from "../../actors/turns/burst.ts";
+import type { TurnRunner } from "../../actors/turns/turn-runner.ts";
+import { popCount } from "../../coordination/primitives/bitmap.ts";
+import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import type { PendingActs } from "./pending-acts.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
 /** The longest time for which a batch begins acts, ms. Little else runs meanwhile; later agents take ordinary turns. */
 const LONGEST_MS = 500;
 /** How long one check that a part may act is relied on, ms. */
 const RECHECK_MS = 0.5;
-/** Turns that end in one commit of the thread. The commit frees the space of the states that they replace. */
-const TURNS_PER_COMMIT = 512;
-
-/** The time for which receivers may delay the ends of a batch's turns, and with them its reports, ms. */
+/** The time for which receivers in mailboxes may delay a batch's acts, or the ends of its turns and its reports, ms. */
 const RECEIVERS_MS = 100;
+/** Effects go ahead of later acts for this share of the time that is left to begin acting. The rest is for the acts alone. */
+const EAGER_SHARE = 1 / 4;
+const WORD_BITS = 32;
 
 /** What {@link ActBatchParts.messageOf} returns if a part's agents need the checks of an ordinary turn. */
 export const NO_MESSAGE: unique symbol = Symbol("no message");
@@ -22,7 +25,9 @@ export const NO_MESSAGE: unique symbol = Symbol("no message");
 export interface ActBatchParts {
   readonly thread: ThreadContext;
   readonly hooks: Pick<Hooks, "cycle" | "journal">;
+  readonly cells: CellTable;
   readonly turnRunner: TurnRunner;
+  readonly pendingActs: PendingActs;
   /** The part's message, or {@link NO_MESSAGE}. All agents may share it only if it is frozen. */
   readonly messageOf: (part: SectorOperation) => unknown;
   /** Takes an agent that has no `act`, or cannot run it in the batch. */
@@ -38,38 +43,39 @@ interface Due {
 }
 
 /**
- * Runs the acts of a thread's idle agents back to back at T, ahead of all other turns and without their mailboxes.
- * Their effects (`staged-effects.ts`), snapshots, answers and reports take several times as long, and follow the last act. No
- * callback runs in between, so work that an act has left behind cannot change a state before its snapshot.
- *
- * A turn whose end is deferred has changed nothing that a commit publishes, so the thread may commit at any point. If
- * it dies, its successor repeats exactly the acts whose ends were not committed.
+ * Takes the parts whose T has come through a {@link Burst}, ahead of all other turns. It checks that each part may still act,
+ * and lets each sector's receivers run as soon as the sector's turns have ended. Reports follow the last act.
  */
 export class ActBatch {
   /** The part whose acts are running. Their turns may return a `DeferredEnd`. */
   part: SectorOperation | undefined = undefined;
-  /** While a deferred turn ends: when its act returned, ms of the mesh clock. */
-  actedMs: number | undefined = undefined;
   readonly #parts: ActBatchParts;
+  readonly #thread: ThreadContext;
+  readonly #burst: Burst;
+  /** The parts that have agents to reach, and the others. */
   readonly #due: Due[] = [];
-  /** The number of parts in `#due` whose agents have all been reached. */
-  #reached = 0;
+  readonly #reached: SectorOperation[] = [];
   #untilMs = 0.5;
-  #turns = 0;
-  #uncommitted = 0;
-  // The deferred turns, and what their acts returned. The arrays begin as arrays of objects, because a change of their
-  // kind would discard the compiled loop.
-  readonly #cells = [{}].slice(1) as AgentCell[];
-  readonly #results: unknown[] = [{}].slice(1);
-  /** By sector: no deferred turn of its agents is before this index. Several operations may have the same T. */
-  readonly #sectorFrom = new Map<number, number>();
-  /** That index for the sector of {@link part}. A restart may end any agent of the sector. */
-  #from = 0;
-  readonly #finishSector = (): void => this.#finishDeferred(this.#from, false);
+  #receiversLeftMs = 0.5;
+  /** The batch continues in the next cycle once this many turns await a promise. */
+  #mostSuspended = 0;
   readonly #work = (mostSuspended: number): number => this.#run(mostSuspended);
+  readonly #afterSector = (sector: number): void => this.#serveSector(sector);
 
   constructor(parts: ActBatchParts) {
     this.#parts = parts;
+    this.#thread = parts.thread;
+    this.#burst = parts.turnRunner.burst;
+  }
+
+  /** Whether no part is in the batch. */
+  get isIdle(): boolean {
+    return this.#due.length === 0;
+  }
+
+  /** See {@link Burst.actedMs}. */
+  get actedMs(): number | undefined {
+    return this.#burst.actedMs;
   }
 
   /**
@@ -77,129 +83,113 @@ export class ActBatch {
    * other sectors are in it too.
    */
   add(part: SectorOperation, agents: Int32Array): void {
-    const { thread, turnRunner } = this.#parts;
-    if (this.#due.length === 0) this.#untilMs = thread.nowMs + LONGEST_MS;
+    const { nowMs, hiddenClasses } = this.#thread;
+    const burst = this.#burst;
+    if (this.#due.length === 0) {
+      this.#untilMs = burst.eagerUntilMs = nowMs + LONGEST_MS;
+      this.#receiversLeftMs = RECEIVERS_MS;
+    }
+    const leftMs = Math.min(LONGEST_MS, this.#parts.pendingActs.endMs(part) - nowMs);
+    burst.eagerUntilMs = Math.min(burst.eagerUntilMs, nowMs + leftMs * EAGER_SHARE);
+    // Another attempt, or a hedging agent, must see each outcome at once.
+    if (part.known !== undefined || part.has(OperationFlag.HEDGE)) burst.eagerUntilMs = 0;
     part.isInBatch = true;
-    this.#due.push(thread.hiddenClasses.keep("due", { part, agents }));
-    turnRunner.runFirst(this.#work);
+    this.#due.push(hiddenClasses.keep("due", { part, agents }));
+    this.#parts.turnRunner.runFirst(this.#work);
   }
 
-  /** Returns the number of turns. Once `mostSuspended` turns await a promise, the batch continues in the next cycle. */
+  /** Returns the number of turns. */
   #run(mostSuspended: number): number {
-    const due = this.#due;
-    this.#turns = 0;
-    while (this.#reached < due.length && this.#act(due[this.#reached], mostSuspended))
-      this.#reached++;
-    this.part = undefined;
-    // With two parts in a sector, its deferred turns are not next to each other.
-    const isOrdered = this.#reached === due.length && this.#sectorFrom.size === due.length;
-    if (isOrdered) this.#finishBySector(mostSuspended);
-    else this.#finishDeferred(0, true);
-    this.#sectorFrom.clear();
-    this.#uncommitted = 0;
-    if (this.#reached < due.length) this.#parts.turnRunner.runFirst(this.#work);
+    const burst = this.#burst;
+    // A stable sort, so each agent's operations keep their order.
+    const due = this.#due.sort((a, b) => a.part.sector - b.part.sector);
+    this.#mostSuspended = mostSuspended;
+    burst.begin();
+    while (due.length > 0 && this.#act(due[0])) {
+      const { part } = due.shift() as Due;
+      this.#reached.push(part);
+      if (!burst.isHolding && this.#thread.nowMs < burst.eagerUntilMs)
+        this.#serveSector(part.sector);
+    }
+    burst.endHeld(this.#afterSector);
+    burst.end();
+    burst.unnoted.noteAll();
+    if (due.length > 0) this.#parts.turnRunner.runFirst(this.#work);
     else this.#end();
-    return this.#turns;
+    return burst.turns;
   }
 
   /** True if it has reached all agents of the part. */
-  #act({ part, agents }: Due, mostSuspended: number): boolean {
-    const { thread, hooks, turnRunner, messageOf, actLater } = this.#parts;
-    const { topology } = thread.view;
-    const { firstAgent, sector, slot } = part;
-    this.part = part;
-    this.#from = Math.min(this.#cells.length, this.#sectorFrom.get(sector) ?? this.#cells.length);
-    this.#sectorFrom.set(sector, this.#from);
+  #act({ part, agents }: Due): boolean {
+    const { hooks, turnRunner, messageOf, actLater } = this.#parts;
+    const thread = this.#thread;
+    const burst = this.#burst;
     let message: unknown;
     let checkMs = 0;
     for (let word = 0; word < agents.length; word++) {
       // Nothing holds any more if the part was cancelled or handed off.
       while (agents[word] !== 0 && part.holding > 0) {
-        const lowest = agents[word] & -agents[word];
-        const bit = 32 * word + 31 - Math.clz32(lowest);
-        agents[word] ^= lowest;
-        if (thread.nowMs >= checkMs) {
+        burst.unnoted.reserve(WORD_BITS);
+        // The acts need the journal's ring more than their effects do.
+        const isRingTight = hooks.journal?.isHalfFull === true;
+        if (isRingTight) burst.eagerUntilMs = 0;
+        if (thread.nowMs >= checkMs || isRingTight) {
           message = thread.nowMs < this.#untilMs ? messageOf(part) : NO_MESSAGE;
           checkMs = Object.isFrozen(message) ? thread.nowMs + RECHECK_MS : 0;
         }
-        const cell = turnRunner.idleCell(firstAgent + bit);
-        // An earlier attempt may have run the act since this one began.
-        const hasActed = part.known?.hasActed(bit) === true;
-        if (message === NO_MESSAGE || cell?.behavior.act === undefined || hasActed) {
-          actLater(part, bit);
-          continue;
-        }
-        part.standing++;
-        this.#turns++;
-        const isNamed = isNamedRow(topology, cell.self);
-        const result = turnRunner.act(cell, slot, message, isNamed, this.#finishSector);
-        if (result !== NOT_DEFERRED) {
-          this.#cells.push(cell);
-          this.#results.push(result);
-          continue;
-        }
-        this.#countEnd();
-        if (hooks.journal?.hasRoom === false) checkMs = 0;
-        if (turnRunner.suspended >= mostSuspended) return false;
+        const bits = message === NO_MESSAGE ? 0 : mayAct(part, word, agents[word]);
+        const first = part.firstAgent + WORD_BITS * word;
+        this.part = part;
+        const taken = bits ^ burst.acts(part.slot, message, first, bits, checkMs);
+        this.part = undefined;
+        const lowest = agents[word] & -agents[word];
+        agents[word] ^= taken === 0 ? lowest : taken;
+        part.standing += popCount(taken);
+        if (taken === 0) actLater(part, WORD_BITS * word + 31 - Math.clz32(lowest));
+        else if (burst.commitIfDue()) this.#serveArrivals();
+        if (turnRunner.suspended >= this.#mostSuspended) return false;
       }
     }
     return true;
   }
 
-  /**
-   * Ends the deferred turns, and lets each sector's receivers run as soon as its turns have ended. That halves their wait. A
-   * receiver that fails restarts agents of its own sector only, so it cuts off no deferred turn.
-   */
-  #finishBySector(mostSuspended: number): void {
-    const { thread, turnRunner } = this.#parts;
-    const starts = [...this.#sectorFrom.values()];
-    let leftMs = RECEIVERS_MS;
-    for (const [i, { part }] of this.#due.entries()) {
-      this.#finish(starts[i], starts[i + 1] ?? this.#cells.length, true);
-      if (part.aheadMs > 0 || leftMs <= 0 || turnRunner.suspended >= mostSuspended) continue;
-      const fromMs = thread.nowMs;
-      this.#turns += turnRunner.serveBrief(part.firstAgent, part.agents, fromMs + leftMs);
-      leftMs -= thread.nowMs - fromMs;
-    }
-    this.#cells.length = this.#results.length = 0;
+  /** A receiver that fails restarts agents of its own sector only, so it cuts off no held turn. */
+  #serveSector(sector: number): void {
+    if (this.#due[0]?.part.sector === sector) return;
+    const { agentsPerSector } = this.#thread.view.topology;
+    const from = sector * agentsPerSector;
+    this.#serve({ from, to: from + agentsPerSector }, false);
   }
 
-  #finishDeferred(from: number, mayCommit: boolean): void {
-    this.#finish(from, this.#cells.length, mayCommit);
-    this.#cells.length = this.#results.length = from;
+  /** Handles what the acts of other workers have sent so far. */
+  #serveArrivals(): void {
+    const { hooks, cells } = this.#parts;
+    if (this.#burst.isHolding || this.#thread.nowMs >= this.#burst.eagerUntilMs) return;
+    if (hooks.cycle.drainWorkers() > 0) this.#serve(cells.range, true);
   }
 
-  #finish(from: number, to: number, mayCommit: boolean): void {
-    const { thread, turnRunner } = this.#parts;
-    const { currentSinceMs } = thread.view.registry;
-    const cells = this.#cells;
-    const results = this.#results;
-    for (let i = from; i < to; i++) {
-      const { alive, self } = cells[i];
-      if (alive) {
-        this.actedMs = currentSinceMs[self];
-        // The other agents' acts must not be learned as this one's processing time.
-        currentSinceMs[self] = thread.nowMs;
-      }
-      turnRunner.finishAct(cells[i], results[i]);
-      if (mayCommit) this.#countEnd();
-    }
-    this.actedMs = undefined;
-  }
-
-  #countEnd(): void {
-    if (++this.#uncommitted < TURNS_PER_COMMIT) return;
-    this.#uncommitted = 0;
-    this.#parts.hooks.cycle.commitCycle();
+  #serve(agents: Range, sparesActors: boolean): void {
+    const fromMs = this.#thread.nowMs;
+    const untilMs = fromMs + this.#receiversLeftMs;
+    const { turnRunner } = this.#parts;
+    this.#burst.turns += turnRunner.serveBrief(agents, untilMs, this.#mostSuspended, sparesActors);
+    this.#receiversLeftMs -= this.#thread.nowMs - fromMs;
   }
 
   #end(): void {
-    this.#reached = 0;
     // A crash repeats the acts whose outcomes are not on disk.
     this.#parts.hooks.journal?.writeNow();
-    for (const { part } of this.#due.splice(0)) {
+    for (const part of this.#reached.splice(0)) {
       part.isInBatch = false;
       this.#parts.onDone(part);
     }
   }
+}
+
+/** Those of `bits`, which are one word of a part's bitmap, that may act in a row. */
+function mayAct({ known }: SectorOperation, word: number, bits: number): number {
+  if (known === undefined) return bits;
+  // An earlier attempt may run an act at any time, so each agent is checked just before its own.
+  const lowest = bits & -bits;
+  return known.hasActed(WORD_BITS * word + 31 - Math.clz32(lowest)) ? 0 : lowest;
 }

@@ -1,4 +1,7 @@
+import type { CellTable } from "../../actors/cell/cell-table.ts";
 import type { Hooks } from "../../actors/hooks.ts";
+import type { Rehearsal } from "../../actors/rehearsal/rehearsal.ts";
+import { RehearsalSchedule } from "../../actors/rehearsal/rehearsal-schedule.ts";
 import { isTraced } from "../../actors/sending/spans.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
@@ -23,12 +26,14 @@ const MOVE_MS = 250;
 export interface ActRunnerParts {
   readonly thread: ThreadContext;
   readonly hooks: Pick<Hooks, "cycle" | "devices" | "journal">;
+  readonly cells: CellTable;
   readonly hedges: HedgedRequests;
   readonly gates: OperationGates;
   readonly pendingActs: PendingActs;
   readonly outcomes: OutcomeRecorder;
   readonly parts: OpenParts;
   readonly turnRunner: TurnRunner;
+  readonly rehearsal: Rehearsal;
 }
 
 /** Keeps READY agents waiting until T, and then has them act: the idle ones in a batch, the others through their mailboxes. */
@@ -42,6 +47,9 @@ export class ActRunner {
   readonly #parts: OpenParts;
   /** Runs the acts at T. */
   readonly batch: ActBatch;
+  readonly #rehearsal: Rehearsal;
+  readonly #beforeActs: RehearsalSchedule;
+  readonly #beforeEffects: RehearsalSchedule;
   readonly #onArrival: TimerTarget = { onTimer: (slot) => this.#arrive(slot | 0) };
 
   constructor(parts: ActRunnerParts) {
@@ -58,6 +66,9 @@ export class ActRunner {
       actLater: (part, bit) => this.act(part, bit),
       onDone: (part) => this.#afterArrival(part),
     });
+    this.#rehearsal = parts.rehearsal;
+    this.#beforeActs = new RehearsalSchedule(parts.thread);
+    this.#beforeEffects = new RehearsalSchedule(parts.thread);
   }
 
   /** Sets the timers for the part's T. */
@@ -68,6 +79,23 @@ export class ActRunner {
       view.controlDoubles[CONTROL_ARRIVAL_F64] = part.arrivalMs;
     part.arrivalTimer = releases.schedule(part.arrivalMs, this.#onArrival, part.slot);
     this.#parts.setEarlyReportTimer(part);
+    if (part.has(OperationFlag.LARGE)) this.#scheduleRehearsals(part);
+  }
+
+  #scheduleRehearsals(part: SectorOperation): void {
+    const { arrivalMs, effectsMs, slot } = part;
+    this.#beforeActs.before(arrivalMs, 0, (untilMs) => {
+      const waits = !part.arrived && this.#parts.partIn(slot) === part && this.batch.isIdle;
+      const message = waits ? this.#batchMessage(part) : NO_MESSAGE;
+      if (message === NO_MESSAGE) return false;
+      // The acts of such a part need not be punctual, but their effects must be.
+      const mayAct = effectsMs === arrivalMs || this.#rehearsal.effects(untilMs);
+      return mayAct && this.#rehearsal.acts(slot, message, untilMs);
+    });
+    if (effectsMs > arrivalMs)
+      this.#beforeEffects.before(effectsMs, arrivalMs, (untilMs) =>
+        this.#rehearsal.effects(untilMs),
+      );
   }
 
   /** See {@link PendingActs.lostMs}. */

@@ -286,7 +286,7 @@ export class PartSender {
   #isReadyAlready(part: SectorOperation, agent: number): boolean {
     if (part.action?.prepares !== false || part.known !== undefined) return false;
     const { view, mailboxes, nowMs } = this.#thread;
-    const cell = this.#turnRunner.idleCell(agent);
+    const cell = this.#turnRunner.burst.idleCell(agent);
     return (
       cell !== undefined &&
       isNamedRow(view.topology, agent) &&

@@ -218,18 +218,8 @@ export class PartTurns implements OperationTurns {
       return;
     }
     if (part.isHolding(bit)) {
-      if (part.closed) part.late = true;
-      part.holding--;
-      if (trinary === 1) {
-        this.#outcomes.acted(
-          part,
-          bit,
-          this.#pendingActs.reportOf(agent) ?? this.#acts.batch.actedMs,
-        );
-      } else {
-        this.#outcomes.done(part, bit, trinary);
-        this.#outcomes.journal(part, bit, trinary);
-      }
+      const actedMs = this.#pendingActs.reportOf(agent) ?? this.#acts.batch.actedMs;
+      this.#endAct(part, bit, trinary, actedMs);
     } else {
       this.#done(part, bit, trinary);
       if (trinary !== 0) this.#arrivalPlanner.arrived(part, bit, nowMs);
@@ -238,6 +228,26 @@ export class PartTurns implements OperationTurns {
         this.#acts.awaitT(part, bit, this.#pendingActs.reportOf(agent));
     }
     this.#parts.settle(part);
+  }
+
+  /** The fast path of {@link note} for an act of a batch, which settles its parts itself. */
+  noteActed(slot: number, agent: number, atMs: number): void {
+    const part = this.#parts.partOf(slot);
+    const bit = agent - part.firstAgent;
+    this.#noteIfUnstored(part, agent);
+    part.standing--;
+    if (part.isHolding(bit)) this.#endAct(part, bit, 1, atMs);
+  }
+
+  #endAct(part: SectorOperation, bit: number, trinary: number, actedMs: number | undefined): void {
+    if (part.closed) part.late = true;
+    part.holding--;
+    if (trinary === 1) {
+      this.#outcomes.acted(part, bit, actedMs);
+      return;
+    }
+    this.#outcomes.done(part, bit, trinary);
+    this.#outcomes.journal(part, bit, trinary);
   }
 
   /** The fast path of {@link respond} and {@link note}: an agent of an immediate operation is READY, without a value. */

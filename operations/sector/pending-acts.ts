@@ -65,7 +65,7 @@ export class PendingActs {
     this.#warmUpsLeft--;
     cell.clock.nowMs();
     // It throws if the operation has ended during the turn, and then no act follows.
-    attempt(() => cell.envelope);
+    attempt(() => cell.host.envelopeOf(cell));
   }
 
   /** Whether an agent, on any thread, has an `act`. One that has yet to start after a move may have one. */

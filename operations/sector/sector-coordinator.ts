@@ -1,4 +1,5 @@
 import type { Hooks, PartIntake, Probes } from "../../actors/hooks.ts";
+import type { Rehearsal } from "../../actors/rehearsal/rehearsal.ts";
 import type { Outbox } from "../../actors/sending/outbox.ts";
 import type { SendDeduplicator } from "../../actors/sending/send-deduplicator.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
@@ -26,6 +27,7 @@ export interface SectorCoordinatorParts
   readonly outbox: Outbox;
   readonly arrivalPlanner: ArrivalPlanner;
   readonly probes: Probes;
+  readonly rehearsal: Rehearsal;
 }
 
 /**

@@ -145,12 +145,7 @@ export class SectorProgress {
 
   /** True when the agent is READY and has not acted. */
   isHolding(bit: number): boolean {
-    return (
-      this.#has(DONE, bit) &&
-      !this.#has(CONFLICT, bit) &&
-      !this.#has(FAILED, bit) &&
-      !this.#has(ACTED, bit)
-    );
+    return (this.holdingWord(bit >>> 5) & (1 << (bit & 31))) !== 0;
   }
 
   /** {@link isHolding} for the 32 agents of word `index`, as a mask. */

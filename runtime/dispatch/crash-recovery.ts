@@ -1,9 +1,11 @@
 import { abandonPredecessorLaters } from "../../actors/cell/open-laters.ts";
+import { REHEARSED } from "../../actors/rehearsal/rehearsal.ts";
 import { DeadLetterCode } from "../../actors/sending/dead-letter-code.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import { wasInLater } from "../../actors/turns/later-messages.ts";
 import { isOver, NOT_STARTED, OFFLINE, STOPPED } from "../../coordination/registry/agent-state.ts";
 import { FLAG_LOST, rowsInUse } from "../../coordination/registry/registry.ts";
+import type { Custody, RecoveredSlots } from "../../mailbox/custody.ts";
 import { isEmbargoed } from "../../mailbox/embargo.ts";
 import { FrameFlag, FrameKind, frameFlags } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
@@ -53,7 +55,7 @@ export function recoverThread(dispatcher: Dispatcher, death: Death): ThreadRecov
   view.lanes.recoverProducer(committed);
   view.custody.nextRank = counters.counts[Count.NEXT_RANK];
   if (!death.blameless && death.current > 0) dispatcher.turnRunner.unblamed.find(death.current - 1);
-  const found = view.custody.recover(committed);
+  const found = withoutRehearsed(view.custody, view.custody.recover(committed));
   const { messages, outgoing } = view.overflow.recover(committed, found);
   const lastCommitted = messages.findLastIndex(
     (entry) => view.overflow.rankOf(entry) < counters.counts[Count.NEXT_RANK],
@@ -87,6 +89,14 @@ export function recoverThread(dispatcher: Dispatcher, death: Death): ThreadRecov
         traceSuspects(dispatcher, earlier, leastMs);
     },
   };
+}
+
+/** Frees the messages of a rehearsal in which the thread died. */
+function withoutRehearsed(custody: Custody, found: RecoveredSlots): RecoveredSlots {
+  const isReal = (slot: number): boolean => custody.sequenceOf(slot) !== REHEARSED;
+  const messages = found.messages.filter(isReal);
+  for (const slot of found.messages) if (!isReal(slot)) custody.free(slot);
+  return { ...found, messages };
 }
 
 /** Frees the snapshots of children that died with the thread, or the next child in their row would find them. */

@@ -18,6 +18,7 @@ import { Inbox } from "../../actors/messaging/inbox.ts";
 import { PayloadReader } from "../../actors/messaging/payload-reader.ts";
 import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
 import { ReplyRouter } from "../../actors/messaging/reply-router.ts";
+import { Rehearsal } from "../../actors/rehearsal/rehearsal.ts";
 import { MailboxOverflow } from "../../actors/sending/mailbox-overflow.ts";
 import { Outbox } from "../../actors/sending/outbox.ts";
 import { SendDeduplicator } from "../../actors/sending/send-deduplicator.ts";
@@ -200,6 +201,7 @@ export class ThreadComponents {
       supervisionTree,
     });
     const sectorCoordinator = new SectorCoordinator({
+      rehearsal: new Rehearsal({ thread, hooks, cells, checkpoints, inbox, outbox, turnRunner }),
       thread,
       hooks,
       cells,

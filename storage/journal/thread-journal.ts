@@ -139,6 +139,7 @@ export class ThreadJournal implements JournalHooks {
   #outcomes: number[] = [0.5].slice(1);
   /** Messages of open turns for which a SENT entry may follow in the open cycle. */
   #expected = 0;
+  #expectedOutcomes = 0;
   /** By agent: the ring position of its STATE entry in the open cycle. */
   #states = new Map<number, number>();
   /** On main: the marked events whose listeners have run. */
@@ -234,6 +235,13 @@ export class ThreadJournal implements JournalHooks {
   /** True if the ring has space for the end of a durable turn, whatever the size of its state. */
   get hasRoom(): boolean {
     return this.#fits(this.#spareCells);
+  }
+
+  get isHalfFull(): boolean {
+    return (
+      2 * (this.#freeCells() - this.#spareCells) <
+      cellsOf(this.#ring.capacityBytes) - this.#spareCells
+    );
   }
 
   /** Requeues an agent once the ring has space, and no flush holds its turns. */
@@ -502,13 +510,17 @@ export class ThreadJournal implements JournalHooks {
     this.#schedule.arm();
   }
 
+  expectOutcomes(count: number): void {
+    this.#expectedOutcomes = count;
+  }
+
   /**
    * An agent's state has been saved in `slot`. Unless the journal has that state already, it gets it at the next
    * checkpoint, or with `now` in this cycle if it fits.
    */
   saved(agent: number, slot: number, isChanged: boolean, now: boolean): void {
     const { flush } = this;
-    if (flush === undefined || agent >= this.#thread.view.topology.agents) return;
+    if (flush === undefined || agent >= this.#thread.fixedRows) return;
     if (!isChanged && !(now && flush.hasState(agent))) return;
     if (this.#ended.size > 0) this.#ended.delete(agent);
     // A run that stores its steps may stay open through any number of crashes.
@@ -779,7 +791,7 @@ export class ThreadJournal implements JournalHooks {
   /** Cells that are free when what the open cycle still has to write is written. */
   #freeCells(): number {
     const messages = (this.#handled.length + this.#handedOver.length) / 2;
-    const items = messages + this.#outcomes.length / 3;
+    const items = messages + this.#outcomes.length / 3 + this.#expectedOutcomes;
     const ends = cellsOf(items * ENTRY_ITEM_BYTES) * 2 + 6 + FLUSH_CELLS;
     return this.#ring.freeCells - ends - this.#expected * SENT_CELLS;
   }

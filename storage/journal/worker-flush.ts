@@ -226,6 +226,16 @@ export class WorkerFlush implements FlushHooks {
     this.#noteChange();
   }
 
+  /** See `actors/rehearsal/rehearsal.ts`. Returns the function that undoes the scene. */
+  beginRehearsal(): () => void {
+    const { claimed } = this.#ring;
+    const endCount = this.#endCount;
+    return () => {
+      this.#ring.cancelClaimsFrom(claimed);
+      this.#endCount = endCount;
+    };
+  }
+
   /**
    * Continues a dead worker's flushes, from its messages in custody and its `outgoing` ones. Returns those of the latter that
    * are messages and not entries.

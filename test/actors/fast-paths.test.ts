@@ -3,8 +3,9 @@
 import { expect, test, vi } from "vitest";
 import { FastSender } from "../../actors/sending/fast-sender.ts";
 import { Outbox } from "../../actors/sending/outbox.ts";
+import { Burst } from "../../actors/turns/burst.ts";
 import { OpenTurns } from "../../actors/turns/open-turns.ts";
-import { TurnRunner } from "../../actors/turns/turn-runner.ts";
+import { UnnotedActs } from "../../actors/turns/unnoted-acts.ts";
 import { RunNextQueue } from "../../mailbox/run-next.ts";
 import { programOf } from "../support/message-programs.ts";
 import { sizeOf } from "../support/release-check.ts";
@@ -21,7 +22,7 @@ vi.mock("../../actors/turns/plain-turns.ts", async (original) => {
 });
 wrap(FastSender, "send", (call) => fastPaths.areOn && call());
 wrap(FastSender, "sendEncoded", (call) => fastPaths.areOn && call());
-wrap(TurnRunner, "idleCell", (call) => (fastPaths.areOn ? call() : undefined));
+wrap(Burst, "idleCell", (call) => (fastPaths.areOn ? call() : undefined));
 
 /** A method of each fast path. It returns false if the path was not taken. */
 const PATHS = {
@@ -29,8 +30,8 @@ const PATHS = {
   "a tell that runs next": [RunNextQueue, "push"],
   "an unrecorded call": [Outbox, "tellUnrecorded"],
   "a plain turn that awaits": [OpenTurns, "suspendPlain"],
-  "an act in a batch": [TurnRunner, "act"],
-  "a deferred end": [TurnRunner, "finishAct"],
+  "an act that ends at once": [UnnotedActs, "add"],
+  "a deferred end": [OpenTurns, "finish"],
 };
 const taken = { on: new Set(), off: new Set() };
 for (const [name, [owner, method]] of Object.entries(PATHS))

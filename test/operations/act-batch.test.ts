@@ -46,16 +46,16 @@ test("all acts run before the first snapshot", async () => {
   expect(gather.counts).toMatchObject({ ready: 8, acted: 8 });
 });
 
-test("acts that tell stay in the batch", async () => {
+test("an act that tells ends before the next one begins", async () => {
   const log = [];
   const { settle } = await atT({
     ...SAVED,
     snapshot: () => log.push("snapshot"),
-    act: (_state, _message, ctx) => void log.push(ctx.tell(0, "opened").status),
+    act: (_state, _message, ctx) => void log.push(ctx.tell(7, "opened").status),
   });
   log.length = 0;
   settle();
-  expect(log.slice(0, 9)).toEqual([...Array(8).fill("accepted"), "snapshot"]);
+  expect(log.slice(0, 16)).toEqual(Array(8).fill(["accepted", "snapshot"]).flat());
 });
 
 test.each(["block", "reject", "drop-newest"])(
@@ -65,7 +65,8 @@ test.each(["block", "reject", "drop-newest"])(
     const behavior = {
       receive: (_state, message) => void (message?.from >= 0 && got.push(message.from)),
       act(_state, _message, ctx) {
-        const { status } = ctx.tell(0, { from: ctx.self });
+        // The last agent takes no message before all have acted.
+        const { status } = ctx.tell(399, { from: ctx.self });
         if (status === "accepted" || status === "waiting") sent.push(ctx.self);
       },
     };

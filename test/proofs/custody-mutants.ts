@@ -19,8 +19,8 @@ export const custodyMutants: readonly Mutant[] = [
     edits: [
       {
         file: "actors/cell/checkpoints.js",
-        from: "SlotState.CHECKPOINT, counters.cycle)",
-        to: "SlotState.CHECKPOINT, 0)",
+        from: "stamp(slot, SlotState.CHECKPOINT, counters.cycle)",
+        to: "stamp(slot, SlotState.CHECKPOINT, 0)",
       },
     ],
   },

@@ -64,6 +64,8 @@ const LOADED = [
   "actors/messaging/inbox.js",
   "actors/cell/checkpoints.js",
   "actors/cell/open-laters.js",
+  "actors/sending/dead-letter-code.js",
+  "actors/turns/later-messages.js",
   "actors/cell/restored-state.js",
   "runtime/dispatch/crash-recovery.js",
   "storage/freeze/freeze-barrier.js",
@@ -233,6 +235,7 @@ function dispatcherOf(parts: Parts): Module {
     unsent: { retry: () => 0, hold() {}, releaseHeld() {}, adopt() {} },
     posts: { sendResponses() {} },
   };
+  dispatcher.turnRunner = { burst: { unnoted: { isEmpty: true } } };
   // Nothing comes from other nodes.
   dispatcher.ackBatcher = { write() {} };
   // Without a journal nothing is sent durably.
@@ -266,9 +269,13 @@ function dispatcherOf(parts: Parts): Module {
       stepper.write(words, at, dispatcher.cell.state),
     decode: (words: Int32Array, _bytes: Uint8Array, at: number) => stepper.read(words, at),
   };
-  dispatcher.cell = { self: AGENT, state: 0, behavior: { snapshot: same, restore: same } };
+  const behavior = { snapshot: same, restore: same };
+  dispatcher.cell = { self: AGENT, state: 0, behavior, handlers: behavior };
   dispatcher.checkpoints = new code.Checkpoints(thread, hooks);
-  dispatcher.lifecycle = { stopper: { holdForRestore: () => false } };
+  dispatcher.lifecycle = {
+    stopper: { holdForRestore: () => false },
+    startTells: { setRecovered() {} },
+  };
   dispatcher.inbox = new code.Inbox(dispatcher);
   // Its one agent has neither timers nor children.
   dispatcher.deathWatch = { holdSignals() {}, releaseSignals() {} };

@@ -126,6 +126,7 @@ function dispatcherOf({ code }: Parts, view: Module): Module {
   return Object.assign(Object.create(code.Dispatcher.prototype), {
     thread,
     outbox: { unseen: 0, posts: { sendResponses() {} } },
+    turnRunner: { burst: { unnoted: { isEmpty: true } } },
     checkpoints: { takeDue() {} },
     deduplicator: { write() {} },
     ackBatcher: { write() {} },

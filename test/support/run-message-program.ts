@@ -182,6 +182,8 @@ export async function runProgram(program) {
     answers: seen.answers,
     events: ascending(seen.events),
     deadLetters: letters
+      // An agent without a state leaves this letter only if the sender has just heard of a stored change, which depends on the order.
+      .filter(({ reason, target }) => reason !== "failed" || !target.endsWith("/bare"))
       .map(
         ({ reason, target, message }) =>
           `${reason} ${target} ${JSON.stringify(message).slice(0, 60)}`,

@@ -1,0 +1,48 @@
+import type { ThreadContext } from "../thread/context.ts";
+
+/** The first rehearsal is at most this long before T, and the last at least that long, ms. */
+const EARLIEST_MS = 2000;
+const LATEST_MS = 30;
+/** The pause after a rehearsal, in which V8 compiles on its own threads, ms. */
+const PAUSE_MS = 15;
+/** The longest rehearsal, ms, and its most as a share of the time until T. */
+const LONGEST_MS = 8;
+const MAX_SHARE = 1 / 10;
+/** The most rehearsals for one T. */
+const MAX_REHEARSALS = 32;
+/** For this long after a T with rehearsals, the compiled code is taken to be there, ms. */
+const WARM_MS = 5000;
+
+/** Rehearses until `untilMs` of the mesh clock. False if there is nothing to rehearse for any more. */
+export type Play = (untilMs: number) => boolean;
+
+/** Has a thread rehearse before a T, at moments when it has nothing else to do. */
+export class RehearsalSchedule {
+  readonly #thread: ThreadContext;
+  /** The T of the latest rehearsals, ms of the mesh clock. */
+  #rehearsedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(thread: ThreadContext) {
+    this.#thread = thread;
+  }
+
+  /** Schedules the rehearsals for `atMs`, none of them before `fromMs`. Both are ms of the mesh clock. */
+  before(atMs: number, fromMs: number, play: Play): void {
+    if (Math.abs(atMs - this.#rehearsedMs) < WARM_MS) return;
+    this.#rehearsedMs = atMs;
+    const thread = this.#thread;
+    let left = MAX_REHEARSALS;
+    const onTimer = (): void => {
+      const untilTMs = atMs - thread.refreshClock();
+      if (untilTMs < LATEST_MS) return;
+      if (thread.runQueue.canRun) {
+        thread.wheel.schedule(thread.nowMs + 1, { onTimer }, 0);
+        return;
+      }
+      const goesOn = play(thread.nowMs + Math.min(LONGEST_MS, untilTMs * MAX_SHARE));
+      if (goesOn && --left > 0)
+        thread.wheel.schedule(thread.refreshClock() + PAUSE_MS, { onTimer }, 0);
+    };
+    thread.wheel.schedule(Math.max(fromMs, atMs - EARLIEST_MS), { onTimer }, 0);
+  }
+}
