@@ -1,16 +1,27 @@
-%% The workloads of workload.ts in Erlang; the sizes come in the order of their fields there.
-%% Prints the median time of three runs after a warm-up, in ms. A wrong result fails a match.
+%% The workloads of workload.ts in Erlang; the number of runs comes first, then the sizes in the order of their fields.
+%% Prints the median time of the later half of the runs, in ms. A wrong result fails a match.
 -module(erlang_workloads).
 -export([main/1]).
 
 -define(GROUP, 30).
 
-main([Kind | Sizes]) ->
-    Run = prepare(Kind, [list_to_integer(Size) || Size <- Sizes]),
-    [_WarmUp | Times] = [element(1, timer:tc(Run)) || _ <- lists:seq(0, 3)],
-    [_, Median, _] = lists:sort(Times),
-    io:format("ms ~.3f~n", [Median / 1000]),
+main([Kind | Numbers]) ->
+    [Runs | Sizes] = [list_to_integer(Number) || Number <- Numbers],
+    Run = prepare(Kind, Sizes),
+    Times = [time_ns(Run) || _ <- lists:seq(1, Runs)],
+    io:format("ms ~.6f~n", [median(lists:nthtail(Runs div 2, Times)) / 1.0e6]),
     halt(0).
+
+time_ns(Run) ->
+    Start = erlang:monotonic_time(nanosecond),
+    Run(),
+    erlang:monotonic_time(nanosecond) - Start.
+
+%% Of an even count, the mean of the middle two, as in tinybench.
+median(Values) ->
+    Sorted = lists:sort(Values),
+    Count = length(Sorted),
+    (lists:nth((Count + 1) div 2, Sorted) + lists:nth(Count div 2 + 1, Sorted)) / 2.
 
 %% Spawns the actors, and returns a function that runs the workload once.
 prepare("ring", [Actors, _Threads, Hops]) ->

@@ -29,9 +29,9 @@ function bench(
 const size = (name: string, smoke: number, full: number): number =>
   parameter(`workload.${name}`, { smoke, full });
 
-const ASKS = size("ask asks", 100, 20_000);
-const HOPS = size("ping-pong hops", 500, 200_000);
-const CROSS_HOPS = size("ping-pong-cross hops", 100, 50_000);
+const ASKS = size("ask asks", 100, 10_000);
+const HOPS = size("ping-pong hops", 500, 600_000);
+const CROSS_HOPS = size("ping-pong-cross hops", 100, 100_000);
 const MESSAGES = size("counter messages", 1_000, 500_000);
 const LEADS = size("heartbeats leads", 10, 1_000);
 const POLLS = size("heartbeats rounds", 2, 20);
@@ -43,7 +43,7 @@ const BEATS = rate(LEADS * GROUP * POLLS);
 
 /**
  * The classic actor workloads, through the public API with default options. Each contestant runs in a fresh process,
- * where tinybench takes the median of three runs after a warm-up. The peer `bare loop` is an upper limit for a runtime
+ * which reports the median of the last four of eight runs. The peer `bare loop` is an upper limit for a runtime
  * in Node; see `on-bare-loop.ts`.
  */
 export const WORKLOADS: readonly Bench[] = [

@@ -2,9 +2,9 @@
 // state or heap.
 import { Bench } from "tinybench";
 import { answer, question } from "../harness/processes.ts";
-import type { NamedWorkload, Prepared, Workload } from "./workload.ts";
+import { type NamedWorkload, type Prepared, RUNS, type Workload } from "./workload.ts";
 
-/** What to run. The answer is the median time of one run, in ms. */
+/** What to run. The answer is the median time of the later half of the runs, in ms. */
 export type WorkloadQuestion =
   | {
       readonly runtime: "mesh" | "unsigned mesh" | "nact" | "bare loop";
@@ -30,9 +30,9 @@ async function prepare(asked: WorkloadQuestion): Promise<Prepared> {
 const asked = question<WorkloadQuestion>();
 const prepared = await prepare(asked);
 const bench = new Bench({
-  warmupIterations: 1,
+  warmupIterations: RUNS / 2,
   warmupTime: 0,
-  iterations: 3,
+  iterations: RUNS / 2,
   time: 0,
   throws: true,
 });

@@ -26,6 +26,9 @@ export type NamedWorkload =
 /** Members per lead in `heartbeats`, and agents per cluster in `cascade`. */
 export const GROUP = 30;
 
+/** How often a workload runs in one process. V8 compiles during the first half, so only the later half counts. */
+export const RUNS = 8;
+
 /** A workload whose actors are running. */
 export interface Prepared {
   /** Runs it once and returns the time it took, in ms. Throws if the result is wrong. */
