@@ -4,7 +4,7 @@ import { pathToFileURL } from "node:url";
 import type { Bench, Contestant, Metric } from "../harness/harness.ts";
 import { askProcess } from "../harness/processes.ts";
 import { erlang } from "../peers/peer-erlang.ts";
-import { RUNS, type Workload } from "./workload.ts";
+import { runsOf, type Workload } from "./workload.ts";
 import type { WorkloadQuestion } from "./workload-process.ts";
 
 /** How the time of one run is reported. */
@@ -41,8 +41,9 @@ export function inNode(question: WorkloadQuestion, reading: Reading, build?: str
 }
 
 /** Runs a workload in Erlang, if it is installed. */
-export function inErlang({ kind, ...sizes }: Workload, reading: Reading): Contestant {
-  const run = erlang(kind, [RUNS, ...Object.values(sizes)], {
+export function inErlang(workload: Workload, reading: Reading): Contestant {
+  const { kind, ...sizes } = workload;
+  const run = erlang(kind, [runsOf(workload), ...Object.values(sizes)], {
     module: "workloads/erlang_workloads",
   });
   return (measured) => run((_, runMs) => measured(reading.name, reading.of(runMs)));

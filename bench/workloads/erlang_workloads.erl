@@ -8,9 +8,12 @@
 main([Kind | Numbers]) ->
     [Runs | Sizes] = [list_to_integer(Number) || Number <- Numbers],
     Run = prepare(Kind, Sizes),
-    Times = [time_ns(Run) || _ <- lists:seq(1, Runs)],
+    Times = [begin pause(Kind, Sizes), time_ns(Run) end || _ <- lists:seq(1, Runs)],
     io:format("ms ~.6f~n", [median(lists:nthtail(Runs div 2, Times)) / 1.0e6]),
     halt(0).
+
+pause("paced", [PauseMs, _Asks]) -> timer:sleep(PauseMs);
+pause(_, _) -> ok.
 
 time_ns(Run) ->
     Start = erlang:monotonic_time(nanosecond),
@@ -47,6 +50,9 @@ prepare("asks", [Actors, Each]) ->
         [spawn_link(fun() -> Main ! {done, ask(Server, 0, Each)} end) || Server <- Servers],
         true = collect(Actors) =:= Actors * Each
     end;
+prepare("paced", _) ->
+    Server = spawn_link(fun echo/0),
+    fun() -> 1 = ask(Server, 0, 1) end;
 prepare("cascade", [Sectors, Rounds]) ->
     Root = tree([Sectors, 10, ?GROUP]),
     Agents = Sectors * 10 * ?GROUP,

@@ -30,6 +30,7 @@ const size = (name: string, smoke: number, full: number): number =>
   parameter(`workload.${name}`, { smoke, full });
 
 const ASKS = size("ask asks", 100, 10_000);
+const PACED_ASKS = size("ask-paced asks", 20, 2_000);
 const HOPS = size("ping-pong hops", 500, 600_000);
 const CROSS_HOPS = size("ping-pong-cross hops", 100, 100_000);
 const MESSAGES = size("counter messages", 1_000, 500_000);
@@ -38,13 +39,15 @@ const POLLS = size("heartbeats rounds", 2, 20);
 const SECTORS = size("cascade sectors", 2, 100);
 const CASCADES = size("cascade rounds", 2, 20);
 
+const PACED: Workload = { kind: "paced", pauseMs: 2, asks: PACED_ASKS };
+const WAIT = duration("µs", 1);
 const HEARTBEATS: Workload = { kind: "heartbeats", leads: LEADS, rounds: POLLS };
 const BEATS = rate(LEADS * GROUP * POLLS);
 
 /**
  * The classic actor workloads, through the public API with default options. Each contestant runs in a fresh process,
- * which reports the median of the last four of eight runs. The peer `bare loop` is an upper limit for a runtime
- * in Node; see `on-bare-loop.ts`.
+ * which reports the median of the last four of eight runs; `ask-paced` reports that of the later half of its asks.
+ * The peer `bare loop` is an upper limit for a runtime in Node; see `on-bare-loop.ts`.
  */
 export const WORKLOADS: readonly Bench[] = [
   bench(
@@ -54,6 +57,16 @@ export const WORKLOADS: readonly Bench[] = [
     duration("µs", ASKS),
     { versusUnsigned: true },
   ),
+  {
+    name: "workload.ask-paced",
+    question: "How long does one mesh.ask take after a pause of 2 ms, as a server sends them?",
+    metrics: metricsOf(WAIT),
+    ours: inNode({ runtime: "mesh", workload: PACED }, WAIT),
+    peers: {
+      Erlang: inErlang(PACED, WAIT),
+      piscina: inNode({ runtime: "piscina", workload: PACED }, WAIT),
+    },
+  },
   bench(
     "ping-pong-cross",
     "How many messages a second do two actors on different threads exchange?",

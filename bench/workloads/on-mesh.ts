@@ -4,6 +4,7 @@ import type { ActorRef, Mesh, MeshOptions } from "../../index.ts";
 import { startMesh } from "../harness/mesh.ts";
 import { nowMs } from "../harness/threads.ts";
 import type { Message, Progress } from "./mesh-agent.ts";
+import { pacedRun } from "./paced.ts";
 import { GROUP, type Prepared, sumBelow, type Workload } from "./workload.ts";
 
 /** Agents note when they finish, so a slow poll costs no accuracy and disturbs them little. */
@@ -28,22 +29,30 @@ export async function onMesh(
     topology: { sectors, clustersPerSector, agentsPerCluster, classes: { CLASS_A_EDGE: 1 } },
     ...options,
   });
-  const agents = mesh.select("all");
-  const driver: Driver = {
-    tell: (agent, message) => mesh.tell(agent, message),
-    ask: (agent, message) => ask(mesh, agent, message),
-  };
   return {
     mesh,
-    run: () =>
-      workload.kind === "cascade"
-        ? runCascades(mesh, workload.rounds)
-        : runOnAgents(workload, driver, agents),
+    run: runOf(workload, mesh),
     async stop() {
       assert.equal(mesh.status().lost, 0);
       await mesh.stop();
     },
   };
+}
+
+function runOf(workload: Workload, mesh: Mesh): Prepared["run"] {
+  const agents = mesh.select("all");
+  const driver: Driver = {
+    tell: (agent, message) => mesh.tell(agent, message),
+    ask: (agent, message) => ask(mesh, agent, message),
+  };
+  switch (workload.kind) {
+    case "paced":
+      return pacedRun(workload.pauseMs, (n) => ask(mesh, agents[0], { type: "echo", n }));
+    case "cascade":
+      return () => runCascades(mesh, workload.rounds);
+    default:
+      return () => runOnAgents(workload, driver, agents);
+  }
 }
 
 /** Sectors, clusters per sector and agents per cluster. Two sectors are on two threads. */
@@ -146,7 +155,7 @@ export async function runOnAgents(
       );
       return nowMs() - startMs;
     }
-    case "cascade":
-      throw new Error("a cascade needs a mesh");
+    default:
+      throw new Error(`${workload.kind} needs a mesh`);
   }
 }

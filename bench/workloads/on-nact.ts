@@ -64,6 +64,8 @@ function prepare(workload: Workload, actors: Actors): Run {
       return asks(actors, workload.actors, workload.each);
     case "cascade":
       return cascade(actors, workload.sectors, workload.rounds);
+    default:
+      throw new Error(`nact cannot run ${workload.kind}`);
   }
 }
 

@@ -2,12 +2,12 @@
 // state or heap.
 import { Bench } from "tinybench";
 import { answer, question } from "../harness/processes.ts";
-import { type NamedWorkload, type Prepared, RUNS, type Workload } from "./workload.ts";
+import { type NamedWorkload, type Prepared, runsOf, type Workload } from "./workload.ts";
 
 /** What to run. The answer is the median time of the later half of the runs, in ms. */
 export type WorkloadQuestion =
   | {
-      readonly runtime: "mesh" | "unsigned mesh" | "nact" | "bare loop";
+      readonly runtime: "mesh" | "unsigned mesh" | "nact" | "piscina" | "bare loop";
       readonly workload: Workload;
     }
   | { readonly runtime: "async mesh"; readonly workload: Workload }
@@ -20,6 +20,7 @@ async function prepare(asked: WorkloadQuestion): Promise<Prepared> {
   const { workload, runtime } = asked;
   if (runtime === "bare loop") return (await import("./on-bare-loop.ts")).onBareLoop(workload);
   if (runtime === "nact") return (await import("./on-nact.ts")).onNact(workload);
+  if (runtime === "piscina") return (await import("./on-piscina.ts")).onPiscina(workload);
   const { onMesh } = await import("./on-mesh.ts");
   if (runtime === "async mesh") return onMesh(workload, {}, "mesh-agent-async");
   if (asked.runtime === "stored mesh")
@@ -29,10 +30,11 @@ async function prepare(asked: WorkloadQuestion): Promise<Prepared> {
 
 const asked = question<WorkloadQuestion>();
 const prepared = await prepare(asked);
+const half = Math.ceil(runsOf(asked.workload) / 2);
 const bench = new Bench({
-  warmupIterations: RUNS / 2,
+  warmupIterations: half,
   warmupTime: 0,
-  iterations: RUNS / 2,
+  iterations: half,
   time: 0,
   throws: true,
 });

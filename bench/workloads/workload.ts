@@ -1,4 +1,4 @@
-/** The classic actor workloads, as sizes. Every runtime implements each of them. */
+/** The classic actor workloads, as sizes. The mesh implements all of them, and a peer those that it is compared on. */
 export type Workload =
   /** A token passes `hops` times round a ring of actors, spread over `threads` threads. */
   | {
@@ -13,6 +13,8 @@ export type Workload =
   | { readonly kind: "heartbeats"; readonly leads: number; readonly rounds: number }
   /** The caller keeps one request open to each actor. */
   | { readonly kind: "asks"; readonly actors: number; readonly each: number }
+  /** The caller sleeps `pauseMs` before each request to one actor. Each of the `asks` requests is a run. */
+  | { readonly kind: "paced"; readonly pauseMs: number; readonly asks: number }
   /** One message reaches sectors × 10 × 30 actors, and all acknowledge it. */
   | { readonly kind: "cascade"; readonly sectors: number; readonly rounds: number };
 
@@ -27,7 +29,9 @@ export type NamedWorkload =
 export const GROUP = 30;
 
 /** How often a workload runs in one process. V8 compiles during the first half, so only the later half counts. */
-export const RUNS = 8;
+export function runsOf(workload: Workload | NamedWorkload): number {
+  return workload.kind === "paced" ? workload.asks : 8;
+}
 
 /** A workload whose actors are running. */
 export interface Prepared {
