@@ -9,6 +9,6 @@ bench() { npm run --silent bench -- --runs 3 "$@"; }
 bench working-day.tells working-day.tells-ahead waiting-events "$@" || status=1
 bench workload.heartbeats workload.heartbeats-stored workload.heartbeats-async timer-heartbeats \
   workload.counter workload.ping-pong-cross --without nact --without "bare loop" --without 'trust "off"' "$@" || status=1
-bench workload.ask-paced "$@" || status=1
+bench workload.ask-paced workload.delegate workload.tell-text "$@" || status=1
 bench named.calls named.step named.awaited-call-1 named.awaited-call-64 "$@" || status=1
 exit $status

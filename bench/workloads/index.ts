@@ -34,6 +34,8 @@ const PACED_ASKS = size("ask-paced asks", 20, 2_000);
 const HOPS = size("ping-pong hops", 500, 600_000);
 const CROSS_HOPS = size("ping-pong-cross hops", 100, 100_000);
 const MESSAGES = size("counter messages", 1_000, 500_000);
+const TEXTS = size("tell-text messages", 20, 5_000);
+const TASKS = size("delegate tasks", 50, 10_000);
 const LEADS = size("heartbeats leads", 10, 1_000);
 const POLLS = size("heartbeats rounds", 2, 20);
 const SECTORS = size("cascade sectors", 2, 100);
@@ -41,6 +43,8 @@ const CASCADES = size("cascade rounds", 2, 20);
 
 const PACED: Workload = { kind: "paced", pauseMs: 2, asks: PACED_ASKS };
 const WAIT = duration("µs", 1);
+const PER_TEXT = duration("µs", TEXTS);
+const PER_TASK = duration("µs", TASKS);
 const HEARTBEATS: Workload = { kind: "heartbeats", leads: LEADS, rounds: POLLS };
 const BEATS = rate(LEADS * GROUP * POLLS);
 
@@ -87,6 +91,27 @@ export const WORKLOADS: readonly Bench[] = [
     { kind: "counter", messages: MESSAGES },
     rate(MESSAGES),
   ),
+  {
+    name: "workload.tell-text",
+    question:
+      "How long does each of a stream of tells of 34 kB of Cyrillic text take to another thread?",
+    metrics: metricsOf(PER_TEXT),
+    ours: inNode(
+      { runtime: "text mesh", workload: { kind: "counter", messages: TEXTS } },
+      PER_TEXT,
+    ),
+    peers: {},
+  },
+  {
+    name: "workload.delegate",
+    question: "How long does one mesh.delegate to 32 agents take when no other is outstanding?",
+    metrics: metricsOf(PER_TASK),
+    ours: inNode(
+      { runtime: "mesh", workload: { kind: "delegations", actors: 32, tasks: TASKS } },
+      PER_TASK,
+    ),
+    peers: {},
+  },
   bench(
     "heartbeats",
     "How many heartbeats a second do leads collect by message from 30 members each?",

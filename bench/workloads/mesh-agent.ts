@@ -22,7 +22,7 @@ export type Message =
   | { readonly type: "link"; readonly peers: readonly ActorRef[]; readonly seed: number }
   | { readonly type: "progress" }
   | { readonly type: "echo" | "hop" | "produce" | "lead"; readonly n: number }
-  | { readonly type: "add"; readonly n: number; readonly of: number }
+  | { readonly type: "add"; readonly n: number; readonly of: number; readonly text?: string }
   | { readonly type: "poll"; readonly from: ActorRef }
   | { readonly type: "beat"; readonly latency: number; readonly queue: number };
 
@@ -41,9 +41,17 @@ export function initialState(): State {
   return { count: 0, sum: 0, doneMs: 0, peers: [], seed: 1, left: 0, open: 0 };
 }
 
-async function produce(counter: ActorRef, of: number, ctx: Context): Promise<undefined> {
+/** Tells `counter` the numbers below `of`, each with `text` if there is one, and waits whenever its mailbox is full. */
+export async function produce(
+  counter: ActorRef,
+  of: number,
+  ctx: Context,
+  text?: string,
+): Promise<undefined> {
   for (let n = 0; n < of; n++) {
-    const receipt = ctx.tell(counter, { type: "add", n, of });
+    const message: Message =
+      text === undefined ? { type: "add", n, of } : { type: "add", n, of, text };
+    const receipt = ctx.tell(counter, message);
     if (receipt.status === "waiting") await receipt;
     // A handler that never yields would be taken for hung.
     if (n % 65_536 === 0) await setImmediate();

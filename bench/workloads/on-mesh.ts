@@ -48,6 +48,8 @@ function runOf(workload: Workload, mesh: Mesh): Prepared["run"] {
   switch (workload.kind) {
     case "paced":
       return pacedRun(workload.pauseMs, (n) => ask(mesh, agents[0], { type: "echo", n }));
+    case "delegations":
+      return () => runDelegations(mesh, workload.tasks);
     case "cascade":
       return () => runCascades(mesh, workload.rounds);
     default:
@@ -66,6 +68,7 @@ function shapeOf(workload: Workload): [number, number, number] {
     case "ring":
       return spread(workload.actors, workload.threads);
     case "asks":
+    case "delegations":
       return spread(Math.max(2, workload.actors), 2);
     case "heartbeats":
       return [workload.leads / 10, 10, GROUP + 1];
@@ -80,6 +83,16 @@ async function ask(mesh: Mesh, agent: ActorRef, message: Message): Promise<unkno
   const answer = await mesh.ask(agent, message, { timeoutMs: TIMEOUT_MS });
   assert.ok(answer.state === 1);
   return answer.value;
+}
+
+async function runDelegations(mesh: Mesh, tasks: number): Promise<number> {
+  const startMs = nowMs();
+  for (let n = 0; n < tasks; n++) {
+    const { answer } = await mesh.delegate({ type: "echo", n });
+    assert.ok(answer.state === 1);
+    assert.equal(answer.value, n + 1);
+  }
+  return nowMs() - startMs;
 }
 
 async function runCascades(mesh: Mesh, rounds: number): Promise<number> {

@@ -10,7 +10,7 @@ export type WorkloadQuestion =
       readonly runtime: "mesh" | "unsigned mesh" | "nact" | "piscina" | "bare loop";
       readonly workload: Workload;
     }
-  | { readonly runtime: "async mesh"; readonly workload: Workload }
+  | { readonly runtime: "async mesh" | "text mesh"; readonly workload: Workload }
   | { readonly runtime: "stored mesh"; readonly workload: Workload; readonly dataDir: string }
   | { readonly runtime: "named"; readonly workload: NamedWorkload; readonly dataDir?: string };
 
@@ -23,6 +23,7 @@ async function prepare(asked: WorkloadQuestion): Promise<Prepared> {
   if (runtime === "piscina") return (await import("./on-piscina.ts")).onPiscina(workload);
   const { onMesh } = await import("./on-mesh.ts");
   if (runtime === "async mesh") return onMesh(workload, {}, "mesh-agent-async");
+  if (runtime === "text mesh") return onMesh(workload, {}, "mesh-agent-text");
   if (asked.runtime === "stored mesh")
     return onMesh(workload, { dataDir: asked.dataDir }, "mesh-agent-stored");
   return onMesh(workload, runtime === "mesh" ? {} : { trust: "off" });

@@ -15,6 +15,8 @@ export type Workload =
   | { readonly kind: "asks"; readonly actors: number; readonly each: number }
   /** The caller sleeps `pauseMs` before each request to one actor. Each of the `asks` requests is a run. */
   | { readonly kind: "paced"; readonly pauseMs: number; readonly asks: number }
+  /** The caller delegates a task to any of the actors, and awaits it before the next. */
+  | { readonly kind: "delegations"; readonly actors: number; readonly tasks: number }
   /** One message reaches sectors × 10 × 30 actors, and all acknowledge it. */
   | { readonly kind: "cascade"; readonly sectors: number; readonly rounds: number };
 
