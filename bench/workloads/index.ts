@@ -29,22 +29,29 @@ function bench(
 const size = (name: string, smoke: number, full: number): number =>
   parameter(`workload.${name}`, { smoke, full });
 
-const ASKS = size("ask asks", 100, 20_000);
-const HOPS = size("ping-pong hops", 500, 200_000);
-const CROSS_HOPS = size("ping-pong-cross hops", 100, 50_000);
+const ASKS = size("ask asks", 100, 10_000);
+const PACED_ASKS = size("ask-paced asks", 20, 2_000);
+const HOPS = size("ping-pong hops", 500, 600_000);
+const CROSS_HOPS = size("ping-pong-cross hops", 100, 100_000);
 const MESSAGES = size("counter messages", 1_000, 500_000);
+const TEXTS = size("tell-text messages", 20, 5_000);
+const TASKS = size("delegate tasks", 50, 10_000);
 const LEADS = size("heartbeats leads", 10, 1_000);
 const POLLS = size("heartbeats rounds", 2, 20);
 const SECTORS = size("cascade sectors", 2, 100);
 const CASCADES = size("cascade rounds", 2, 20);
 
+const PACED: Workload = { kind: "paced", pauseMs: 2, asks: PACED_ASKS };
+const WAIT = duration("µs", 1);
+const PER_TEXT = duration("µs", TEXTS);
+const PER_TASK = duration("µs", TASKS);
 const HEARTBEATS: Workload = { kind: "heartbeats", leads: LEADS, rounds: POLLS };
 const BEATS = rate(LEADS * GROUP * POLLS);
 
 /**
  * The classic actor workloads, through the public API with default options. Each contestant runs in a fresh process,
- * where tinybench takes the median of three runs after a warm-up. The peer `bare loop` is an upper limit for a runtime
- * in Node; see `on-bare-loop.ts`.
+ * which reports the median of the last four of eight runs; `ask-paced` reports that of the later half of its asks.
+ * The peer `bare loop` is an upper limit for a runtime in Node; see `on-bare-loop.ts`.
  */
 export const WORKLOADS: readonly Bench[] = [
   bench(
@@ -54,6 +61,16 @@ export const WORKLOADS: readonly Bench[] = [
     duration("µs", ASKS),
     { versusUnsigned: true },
   ),
+  {
+    name: "workload.ask-paced",
+    question: "How long does one mesh.ask take after a pause of 2 ms, as a server sends them?",
+    metrics: metricsOf(WAIT),
+    ours: inNode({ runtime: "mesh", workload: PACED }, WAIT),
+    peers: {
+      Erlang: inErlang(PACED, WAIT),
+      piscina: inNode({ runtime: "piscina", workload: PACED }, WAIT),
+    },
+  },
   bench(
     "ping-pong-cross",
     "How many messages a second do two actors on different threads exchange?",
@@ -74,6 +91,27 @@ export const WORKLOADS: readonly Bench[] = [
     { kind: "counter", messages: MESSAGES },
     rate(MESSAGES),
   ),
+  {
+    name: "workload.tell-text",
+    question:
+      "How long does each of a stream of tells of 34 kB of Cyrillic text take to another thread?",
+    metrics: metricsOf(PER_TEXT),
+    ours: inNode(
+      { runtime: "text mesh", workload: { kind: "counter", messages: TEXTS } },
+      PER_TEXT,
+    ),
+    peers: {},
+  },
+  {
+    name: "workload.delegate",
+    question: "How long does one mesh.delegate to 32 agents take when no other is outstanding?",
+    metrics: metricsOf(PER_TASK),
+    ours: inNode(
+      { runtime: "mesh", workload: { kind: "delegations", actors: 32, tasks: TASKS } },
+      PER_TASK,
+    ),
+    peers: {},
+  },
   bench(
     "heartbeats",
     "How many heartbeats a second do leads collect by message from 30 members each?",

@@ -4,6 +4,7 @@ import type { ActorRef, Mesh, MeshOptions } from "../../index.ts";
 import { startMesh } from "../harness/mesh.ts";
 import { nowMs } from "../harness/threads.ts";
 import type { Message, Progress } from "./mesh-agent.ts";
+import { pacedRun } from "./paced.ts";
 import { GROUP, type Prepared, sumBelow, type Workload } from "./workload.ts";
 
 /** Agents note when they finish, so a slow poll costs no accuracy and disturbs them little. */
@@ -28,22 +29,32 @@ export async function onMesh(
     topology: { sectors, clustersPerSector, agentsPerCluster, classes: { CLASS_A_EDGE: 1 } },
     ...options,
   });
-  const agents = mesh.select("all");
-  const driver: Driver = {
-    tell: (agent, message) => mesh.tell(agent, message),
-    ask: (agent, message) => ask(mesh, agent, message),
-  };
   return {
     mesh,
-    run: () =>
-      workload.kind === "cascade"
-        ? runCascades(mesh, workload.rounds)
-        : runOnAgents(workload, driver, agents),
+    run: runOf(workload, mesh),
     async stop() {
       assert.equal(mesh.status().lost, 0);
       await mesh.stop();
     },
   };
+}
+
+function runOf(workload: Workload, mesh: Mesh): Prepared["run"] {
+  const agents = mesh.select("all");
+  const driver: Driver = {
+    tell: (agent, message) => mesh.tell(agent, message),
+    ask: (agent, message) => ask(mesh, agent, message),
+  };
+  switch (workload.kind) {
+    case "paced":
+      return pacedRun(workload.pauseMs, (n) => ask(mesh, agents[0], { type: "echo", n }));
+    case "delegations":
+      return () => runDelegations(mesh, workload.tasks);
+    case "cascade":
+      return () => runCascades(mesh, workload.rounds);
+    default:
+      return () => runOnAgents(workload, driver, agents);
+  }
 }
 
 /** Sectors, clusters per sector and agents per cluster. Two sectors are on two threads. */
@@ -57,6 +68,7 @@ function shapeOf(workload: Workload): [number, number, number] {
     case "ring":
       return spread(workload.actors, workload.threads);
     case "asks":
+    case "delegations":
       return spread(Math.max(2, workload.actors), 2);
     case "heartbeats":
       return [workload.leads / 10, 10, GROUP + 1];
@@ -71,6 +83,16 @@ async function ask(mesh: Mesh, agent: ActorRef, message: Message): Promise<unkno
   const answer = await mesh.ask(agent, message, { timeoutMs: TIMEOUT_MS });
   assert.ok(answer.state === 1);
   return answer.value;
+}
+
+async function runDelegations(mesh: Mesh, tasks: number): Promise<number> {
+  const startMs = nowMs();
+  for (let n = 0; n < tasks; n++) {
+    const { answer } = await mesh.delegate({ type: "echo", n });
+    assert.ok(answer.state === 1);
+    assert.equal(answer.value, n + 1);
+  }
+  return nowMs() - startMs;
 }
 
 async function runCascades(mesh: Mesh, rounds: number): Promise<number> {
@@ -146,7 +168,7 @@ export async function runOnAgents(
       );
       return nowMs() - startMs;
     }
-    case "cascade":
-      throw new Error("a cascade needs a mesh");
+    default:
+      throw new Error(`${workload.kind} needs a mesh`);
   }
 }
