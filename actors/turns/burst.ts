@@ -94,6 +94,8 @@ export class Burst {
     this.turns = this.#sendersLead = this.#uncommitted = 0;
     this.#hasOtherEnds = false;
     this.#thread.runNext.sparesActors = true;
+    // Slow receivers that shared a reading of the clock would use up the time of the acts.
+    this.#times.beCautious();
   }
 
   /** Call when no turn is held any more. */
