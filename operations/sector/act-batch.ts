@@ -170,7 +170,8 @@ export class ActBatch {
 
   #serve(agents: Range, sparesActors: boolean): void {
     const fromMs = this.#thread.nowMs;
-    const untilMs = fromMs + this.#receiversLeftMs;
+    const latestMs = this.#due.length > 0 ? this.#burst.eagerUntilMs : Number.POSITIVE_INFINITY;
+    const untilMs = Math.min(latestMs, fromMs + this.#receiversLeftMs);
     const { turnRunner } = this.#parts;
     this.#burst.turns += turnRunner.serveBrief(agents, untilMs, this.#mostSuspended, sparesActors);
     this.#receiversLeftMs -= this.#thread.nowMs - fromMs;
