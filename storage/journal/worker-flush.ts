@@ -230,7 +230,10 @@ export class WorkerFlush implements FlushHooks {
   beginRehearsal(): () => void {
     const { claimed } = this.#ring;
     const endCount = this.#endCount;
+    const changed = this.#changed.length;
     return () => {
+      // The next flush would store the snapshot of a child that has such a row by then.
+      for (const row of this.#changed.splice(changed)) this.#stateOf[row] = UNLISTED;
       this.#ring.cancelClaimsFrom(claimed);
       this.#endCount = endCount;
     };
