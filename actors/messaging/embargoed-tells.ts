@@ -103,7 +103,7 @@ export class EmbargoedTells {
     }
   }
 
-  /** Delivers the tells of a list, as far as they fit into custody. Returns the length of that part. */
+  /** Delivers the messages of a list, as far as they fit into custody. Returns the length of that part. */
   release(tells: number[]): number {
     const thread = this.#thread;
     const isMany = this.#isWorker && tells.length >= CHUNK * STRIDE;

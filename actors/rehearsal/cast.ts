@@ -83,7 +83,7 @@ export class Cast {
     });
   }
 
-  /** Sets whom each actor tells. */
+  /** Sets the target of each actor. */
   direct(targetOf: (actor: number) => number): void {
     for (const [i, { state }] of this.actors.entries()) (state as Lines).target = targetOf(i);
   }
