@@ -19,11 +19,14 @@ export type Play = (untilMs: number) => boolean;
 /** Has a thread rehearse before a T, at moments when it has nothing else to do. */
 export class RehearsalSchedule {
   readonly #thread: ThreadContext;
+  readonly #nextTMs: () => number;
   /** The T of the latest rehearsals, ms of the mesh clock. */
   #rehearsedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(thread: ThreadContext) {
+  /** `nextTMs` gives the earliest time at which acts or effects of any operation are due, ms of the mesh clock. */
+  constructor(thread: ThreadContext, nextTMs: () => number) {
     this.#thread = thread;
+    this.#nextTMs = nextTMs;
   }
 
   /** Schedules the rehearsals for `atMs`, none of them before `fromMs`. Both are ms of the mesh clock. */
@@ -35,8 +38,9 @@ export class RehearsalSchedule {
     const onTimer = (): void => {
       const untilTMs = atMs - thread.refreshClock();
       if (untilTMs < LATEST_MS) return;
-      if (thread.runQueue.canRun) {
-        thread.wheel.schedule(thread.nowMs + 1, { onTimer }, 0);
+      const { canRun } = thread.runQueue;
+      if (canRun || this.#nextTMs() - thread.nowMs < LATEST_MS) {
+        thread.wheel.schedule(thread.nowMs + (canRun ? 1 : PAUSE_MS), { onTimer }, 0);
         return;
       }
       const goesOn = play(thread.nowMs + Math.min(LONGEST_MS, untilTMs * MAX_SHARE));

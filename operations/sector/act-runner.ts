@@ -67,8 +67,8 @@ export class ActRunner {
       onDone: (part) => this.#afterArrival(part),
     });
     this.#rehearsal = parts.rehearsal;
-    this.#beforeActs = new RehearsalSchedule(parts.thread);
-    this.#beforeEffects = new RehearsalSchedule(parts.thread);
+    this.#beforeActs = new RehearsalSchedule(parts.thread, () => this.#nextTMs());
+    this.#beforeEffects = new RehearsalSchedule(parts.thread, () => this.#nextTMs());
   }
 
   /** Sets the timers for the part's T. */
@@ -96,6 +96,14 @@ export class ActRunner {
       this.#beforeEffects.before(effectsMs, arrivalMs, (untilMs) =>
         this.#rehearsal.effects(untilMs),
       );
+  }
+
+  #nextTMs(): number {
+    let nextMs = Number.POSITIVE_INFINITY;
+    for (const { arrivalTimer, arrivalMs, effectsMs } of this.#parts.all)
+      if (arrivalTimer !== 0) nextMs = Math.min(nextMs, arrivalMs);
+      else if (effectsMs > this.#thread.nowMs) nextMs = Math.min(nextMs, effectsMs);
+    return nextMs;
   }
 
   /** See {@link PendingActs.lostMs}. */

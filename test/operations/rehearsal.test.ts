@@ -3,8 +3,10 @@ import { afterEach, describe, expect, test, vi } from "vitest";
 import { Cast } from "../../actors/rehearsal/cast.ts";
 import { Rehearsal } from "../../actors/rehearsal/rehearsal.ts";
 import { CONTROL_CURRENT, CONTROL_TURNS } from "../../mailbox/layout.ts";
+import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import { DEFAULT_BOUNDS } from "../../mailbox/overflow.ts";
 import { largeOperation, SAVED } from "../support/large-operation.ts";
+import { operationPlan } from "../support/two-threads.ts";
 
 afterEach(() => vi.restoreAllMocks());
 
@@ -192,4 +194,20 @@ test("the rehearsals end when their operation is cancelled", async () => {
   expect(run.scenes).toEqual([]);
   expect(run.calls).not.toContain("act");
   expect(run.heard).toEqual({ events: 0, deadLetters: 0 });
+});
+
+test("no rehearsal delays the T of another operation", async () => {
+  const { T, agents, clock, gathers, runUntil, scenes } = await staged();
+  const arrivalMs = T - 1900;
+  const other = operationPlan(clock.nowMs, undefined, 10_000, {
+    flags: OperationFlag.ROWS | OperationFlag.HOLD,
+    arrivalMs,
+  });
+  const shares = gathers.sharesOf(Int32Array.from(agents));
+  gathers.scatter(gathers.nextOperation(), other, shares, { onEnd() {} });
+  runUntil(T - 2100, 100);
+  runUntil(T - 1700, 1);
+  expect(scenes.some((ms) => ms < arrivalMs)).toBe(true);
+  expect(scenes.some((ms) => ms > arrivalMs)).toBe(true);
+  expect(scenes.filter((ms) => ms > arrivalMs - 10 && ms <= arrivalMs)).toEqual([]);
 });
