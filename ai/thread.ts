@@ -98,7 +98,7 @@ export async function* newestFirst(
   to?: number,
   from?: number,
 ): AsyncGenerator<[position: number, message: UIMessage]> {
-  for (let end = to; ; ) {
+  for (let end = to; ;) {
     const rows = await tables.messages.list({ from, to: end, reverse: true, limit: PAGE_ROWS });
     yield* rows;
     if (rows.length < PAGE_ROWS) return;

@@ -126,7 +126,7 @@ export class OneWayQueue {
       page.filter(([number]) => this.#calls.has(number));
     const entries = open(this.#pages[this.#page]);
     if (`${entries}`.length < PAGE_LENGTH) return entries;
-    for (this.#page = 0; open(this.#pages[this.#page]).length > 0; ) this.#page++;
+    for (this.#page = 0; open(this.#pages[this.#page]).length > 0;) this.#page++;
     return [];
   }
 

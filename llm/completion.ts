@@ -155,7 +155,7 @@ export function runCompletion(
   }
 
   async function retry(maxTokens: number | undefined): Promise<Answered> {
-    for (let attempt = 1; ; ) {
+    for (let attempt = 1; ;) {
       const outcome = await attemptOnce(maxTokens);
       if (!("error" in outcome)) return outcome;
       const { error, body } = outcome;

@@ -78,7 +78,7 @@ async function askWithHigherLimit<Answer>(
   call: LimitedCall<Answer>,
   least: number,
 ): Promise<Answer> {
-  for (let maxTokens = HIGHER_LIMIT; ; ) {
+  for (let maxTokens = HIGHER_LIMIT; ;) {
     try {
       return await askFitting(call, maxTokens);
     } catch (error) {

@@ -92,7 +92,7 @@ describe("custody slots", () => {
     const custody = new Custody(newMemory());
     const fill = (bytes: number): number[] => {
       const slots: number[] = [];
-      for (let slot = custody.allocate(bytes, false); slot !== FULL; ) {
+      for (let slot = custody.allocate(bytes, false); slot !== FULL;) {
         slots.push(slot);
         slot = custody.allocate(bytes, false);
       }

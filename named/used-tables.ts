@@ -16,7 +16,7 @@ export async function usedTables(store: StoreAccess, record: Buffer): Promise<st
   const agent = { name, rows: new PendingRows(writes, revision) };
   const tables: string[] = [];
   for (const [start, to] of USER_ROWS)
-    for (let from = start; ; ) {
+    for (let from = start; ;) {
       const key = await firstKey(store, agent, from, to);
       if (key === undefined) break;
       const [table] = splitRowKey(key);
@@ -35,7 +35,7 @@ async function firstKey(
 ): Promise<ByteString | undefined> {
   const unsaved = [...pending.writes].filter(([key]) => key >= from && key < to);
   const keys = unsaved.filter(([, value]) => value !== undefined).map(([key]) => key);
-  for (let rest = from; !pending.isComplete; ) {
+  for (let rest = from; !pending.isComplete;) {
     const [row] = readWrites(await store.rows(name, { from: rest, to, reverse: false, limit: 1 }));
     if (row === undefined) break;
     const [key] = row;

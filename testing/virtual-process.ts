@@ -324,7 +324,7 @@ export class VirtualProcess
       isChecked = true;
     });
     // The check may wait for the workers, which run only while virtual time passes.
-    for (await pause(0); !isChecked; ) await pause(1);
+    for (await pause(0); !isChecked;) await pause(1);
     await checked;
     this.#devices?.hub.twins.check(this.#devices.hub.kinds.values());
     await checkStarted(dispatcher, () => incidents.list(), undefined, pause);

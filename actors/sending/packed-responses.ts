@@ -64,7 +64,7 @@ export function readResponses(
   onAnswer: (agent: number, value: unknown) => void,
 ): void {
   const end = Frame.data(word) + Frame.payload(words, word) / 4;
-  for (let at = Frame.data(word); at < end; ) {
+  for (let at = Frame.data(word); at < end;) {
     const agent = words[at];
     const length = words[at + 1];
     at += HEAD_WORDS;

@@ -144,7 +144,7 @@ class Process {
 
   /** Runs until everything is idle, including the disk. */
   async settle(): Promise<void> {
-    for (let idle = 0; idle < 3; ) {
+    for (let idle = 0; idle < 3;) {
       const worked = [this.main, this.worker].map((thread) => thread.cycle()).some(Boolean);
       const wrote = this.#writer.pump();
       for (let i = 0; i < 4; i++) await null;

@@ -78,7 +78,7 @@ export class FrozenNames {
 }
 
 function* namesIn(bytes: Buffer): Iterable<string> {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const from = at + LENGTH_BYTES;
     at = from + bytes.readUInt16LE(at);
     yield bytes.toString("utf8", from, at);

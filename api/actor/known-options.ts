@@ -13,14 +13,7 @@ import { InvalidOptionError } from "./errors.ts";
 type OptionRule = OptionType | "data" | true | OptionTable;
 
 type OptionType =
-  | "boolean"
-  | "number"
-  | "string"
-  | "function"
-  | "signal"
-  | "names"
-  | "selection"
-  | "time";
+  "boolean" | "number" | "string" | "function" | "signal" | "names" | "selection" | "time";
 
 /** The options of one argument. */
 export interface OptionTable {

@@ -74,15 +74,11 @@ export type AnyMessage<Roles> = {
 
 /** The selections of one role: in the whole tree, within a group or cluster, or one of its agents. */
 export type RoleSelection<Role extends string> =
-  | Role
-  | `${string}/${Role}`
-  | `${string}/${Role}-${string}`;
+  Role | `${string}/${Role}` | `${string}/${Role}-${string}`;
 
 /** The selections whose roles are not known. A name that ends in a digit is taken for a group, a cluster or an address. */
 export type PlaceSelection =
-  | "all"
-  | `CLASS_${string}`
-  | `${string}${0 | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9}`;
+  "all" | `CLASS_${string}` | `${string}${0 | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9}`;
 
 /** The selections of named agents. */
 export type KindSelection = `${string}:${string}`;

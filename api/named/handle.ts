@@ -99,8 +99,7 @@ type ReturnOf<Action> = Action extends (...args: never[]) => infer Result
       : never;
 
 type AnyGenerator<Value = unknown, Last = unknown> =
-  | AsyncGenerator<Value, Last, never>
-  | Generator<Value, Last, never>;
+  AsyncGenerator<Value, Last, never> | Generator<Value, Last, never>;
 
 /**
  * What a call returns for an action's result: a stream for a generator, else a promise. An untyped result can be used

@@ -42,10 +42,7 @@ export interface DestroyOptions extends SelectionOptions {
  * may also be an object instead of a line of JSON. Its values, such as dates and maps, then need no special encoding.
  */
 export type ImportSource =
-  | string
-  | URL
-  | Iterable<string | object>
-  | AsyncIterable<string | Uint8Array | object>;
+  string | URL | Iterable<string | object> | AsyncIterable<string | Uint8Array | object>;
 
 /** Options of `mesh.named.import`. */
 export interface ImportOptions {

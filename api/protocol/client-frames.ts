@@ -104,10 +104,7 @@ export type ClientPartFrame = readonly [
 
 /** A frame from a client. */
 export type ClientFrame =
-  | ClientHelloFrame
-  | ClientPartFrame
-  | RequestFrame
-  | readonly [type: "ping", sentMs: number];
+  ClientHelloFrame | ClientPartFrame | RequestFrame | readonly [type: "ping", sentMs: number];
 
 /** The limits and features that the server tells an authenticated client. */
 export interface ClientWelcome {

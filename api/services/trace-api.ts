@@ -36,13 +36,7 @@ export interface Trace {
  * READY and has acted at T.
  */
 export type PathOutcome =
-  | "planned"
-  | "transit"
-  | "ready"
-  | "acted"
-  | "conflict"
-  | "failed"
-  | "skipped";
+  "planned" | "transit" | "ready" | "acted" | "conflict" | "failed" | "skipped";
 
 /** An operation at one cluster's lead. Times are ms since the epoch, absent where they are not known. */
 export interface ClusterHop {

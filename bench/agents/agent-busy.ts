@@ -8,7 +8,7 @@ const WORK_MS = 0.1;
 const agent: Behavior<undefined, number, number> = defineAgent({
   init: () => undefined,
   receive(_state, message: number) {
-    for (const endMs = performance.now() + WORK_MS; performance.now() < endMs; );
+    for (const endMs = performance.now() + WORK_MS; performance.now() < endMs;);
     return ready(message);
   },
 });

@@ -66,5 +66,5 @@ export function question<Question>(): Question {
 
 /** In the child process: sends the answer and disconnects. */
 export function answer(value: unknown): void {
-  process.send?.(value, undefined, undefined, () => process.disconnect());
+  process.send?.(value, undefined, undefined, () => process.disconnect?.());
 }

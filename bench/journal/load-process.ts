@@ -66,7 +66,7 @@ async function underLoad(load: LoadQuestion): Promise<LoadAnswer> {
   }, SAMPLE_MS);
   let delayMs = 0;
   let asks = 0;
-  for (const endMs = performance.now() + load.loadMs; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + load.loadMs; performance.now() < endMs;) {
     const askedMs = performance.now();
     const counted = await mesh.ask("office/counter", undefined, PATIENT);
     assert.ok(counted.state === 1 && counted.value === ++asks);

@@ -147,7 +147,7 @@ export class ControlClient implements MeshConnection {
       (line) => this.#onResponse(JSON.parse(line) as Response),
       () => this.#lose(new ConsoleError("CONSOLE_SOCKET", tooLong)),
     );
-    this.#socket.on("data", (chunk) => lines.push(chunk));
+    this.#socket.on("data", (chunk: Buffer) => lines.push(chunk));
     this.#socket.on("error", () => this.#socket.destroy());
     this.#socket.on("close", () =>
       this.#lose(new NoMeshError("the mesh has closed the connection: it has stopped or died")),

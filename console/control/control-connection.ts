@@ -52,7 +52,7 @@ export function serveConnection(
     fail(null, "CONSOLE_REQUEST", `a request is longer than ${MAX_REQUEST_BYTES} bytes`);
     socket.end();
   });
-  socket.on("data", (chunk) => lines.push(chunk));
+  socket.on("data", (chunk: Buffer) => lines.push(chunk));
   socket.on("close", () => {
     lines.close();
     endAll("the console that waited for it has hung up or was ended");
@@ -186,7 +186,7 @@ export function serveConnection(
     };
     return {
       async write(text) {
-        for (let at = 0; at < text.length; ) {
+        for (let at = 0; at < text.length;) {
           // A surrogate pair must stay in one chunk.
           const end = at + OUTPUT_CHARACTERS;
           const to = (text.codePointAt(end - 1) ?? 0) > 0xffff ? end + 1 : end;

@@ -147,7 +147,7 @@ export class DashboardSession {
     marks: Readonly<Record<string, string>> = {},
   ): Promise<Result> {
     const path = `/v1/commands/${command}`;
-    for (let headers = marks; ; ) {
+    for (let headers = marks; ;) {
       try {
         return await this.#fetch(path, { body: args, headers });
       } catch (error) {

@@ -64,7 +64,7 @@ export function replaced(
   ) => { readonly token: Omit<Token, "from" | "to">; readonly length: number } | undefined,
 ): readonly Token[] {
   const written: Token[] = [];
-  for (let at = 0; at < tokens.length; ) {
+  for (let at = 0; at < tokens.length;) {
     const found = read(at);
     if (found === undefined) written.push(tokens[at]);
     else

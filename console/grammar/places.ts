@@ -98,7 +98,7 @@ function listed(
 ): number {
   const isList = tokens[noun].word.endsWith("s") && tokens[noun].word.length > 2;
   let at = first;
-  for (let from = noun; ; ) {
+  for (let from = noun; ;) {
     parts.push({
       word: "place",
       from: tokens[from].from,

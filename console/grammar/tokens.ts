@@ -90,7 +90,7 @@ const SHAPES: readonly (readonly [kind: string, pattern: RegExp])[] = [
 
 function scan(sentence: string): readonly Token[] {
   const tokens: Token[] = [];
-  for (let from = 0; from < sentence.length; ) {
+  for (let from = 0; from < sentence.length;) {
     let to = from + 1;
     if (sentence[from] === " ") {
       from = to;

@@ -7,7 +7,7 @@ const HUGE = { sectors: 100_000, clustersPerSector: 10, agentsPerCluster: 10, wo
 
 function allOf(size: typeof SMALL): string[] {
   const uris: string[] = [];
-  for (let cursor: string | undefined = "0"; cursor !== undefined; ) {
+  for (let cursor: string | undefined = "0"; cursor !== undefined;) {
     const page = listResources(size, cursor);
     assert.isAtMost(page.resources.length, PAGE);
     uris.push(...page.resources.map(({ uri }) => uri));

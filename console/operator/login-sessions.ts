@@ -21,14 +21,7 @@ const REMEMBERED = 256;
 
 /** How a session ended. */
 export type SessionEnd =
-  | "idle"
-  | "absolute"
-  | "killed"
-  | "moved"
-  | "replaced"
-  | "enrolled"
-  | "logout"
-  | "removed";
+  "idle" | "absolute" | "killed" | "moved" | "replaced" | "enrolled" | "logout" | "removed";
 
 /** One login. */
 export interface LoginSession {

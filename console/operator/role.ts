@@ -23,15 +23,7 @@ export interface Need {
 
 /** The front end through which a command arrived. `offline` is the CLI with no mesh running. */
 export type FrontEndName =
-  | "repl"
-  | "run"
-  | "offline"
-  | "socket"
-  | "mcp"
-  | "a2a"
-  | "http"
-  | "dashboard"
-  | "program";
+  "repl" | "run" | "offline" | "socket" | "mcp" | "a2a" | "http" | "dashboard" | "program";
 
 /** The identity and permissions under which a command runs. */
 export interface Caller {

@@ -147,7 +147,7 @@ export class KpiStats {
     const offsetMs = this.#wallOffsetMs();
     const untilMs = Math.min(nowMs, this.#sampledMs + this.#sampleHoldsMs) + offsetMs;
     // Split at minute boundaries, so that no piece spans two hours or days.
-    for (let fromMs = this.#sampledMs + offsetMs; fromMs < untilMs; ) {
+    for (let fromMs = this.#sampledMs + offsetMs; fromMs < untilMs;) {
       const toMs = Math.min(untilMs, (Math.floor(fromMs / MINUTE_MS) + 1) * MINUTE_MS);
       for (const period of this.#periodsAt(fromMs))
         period.addAvailability(toMs - fromMs, this.#wasAvailable);

@@ -26,7 +26,7 @@ export class ReleaseCalendar {
     const last = Math.floor((dueMs + Math.max(0, workMs - SLOT_MS)) / SLOT_MS);
     const first = Math.max(Math.floor(nowMs / SLOT_MS), last - SLOTS + 1);
     let slot = last + 1;
-    for (let leftMs = workMs; leftMs > 0; ) {
+    for (let leftMs = workMs; leftMs > 0;) {
       const adjacent = slot - 1;
       slot = this.#latestFree(adjacent, first);
       if (slot < first) return otherwiseMs;

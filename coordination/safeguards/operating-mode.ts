@@ -9,11 +9,7 @@
 
 /** The operating modes, best first. */
 export type OperatingMode =
-  | "FULL"
-  | "DEGRADED_LIGHT"
-  | "DEGRADED_MODERATE"
-  | "DEGRADED_SEVERE"
-  | "EMERGENCY";
+  "FULL" | "DEGRADED_LIGHT" | "DEGRADED_MODERATE" | "DEGRADED_SEVERE" | "EMERGENCY";
 
 /** What a mode forbids and changes. */
 export interface ModeLimits {

@@ -113,7 +113,7 @@ export function groupByCluster(topology: Topology, agents: Iterable<number>): Cl
 /** Splits a range of agents at the boundaries of clusters. */
 export function splitAtClusters({ agentsPerCluster }: Topology, range: IndexRange): IndexRange[] {
   const parts: IndexRange[] = [];
-  for (let from = range.from; from < range.to; ) {
+  for (let from = range.from; from < range.to;) {
     const to = Math.min(range.to, (Math.floor(from / agentsPerCluster) + 1) * agentsPerCluster);
     parts.push({ from, to });
     from = to;

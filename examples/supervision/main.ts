@@ -21,7 +21,7 @@ const mesh = await createMesh<typeof plant & { line: unknown }>({
 
 /** Resolves once the gateways have heard from every pump and meter. */
 async function allAreHeard(): Promise<void> {
-  for (let heard = 0; heard < SENDERS; ) {
+  for (let heard = 0; heard < SENDERS;) {
     await sleep(1_000);
     const answer = await mesh.ask("office/inspector", { lines: LINES });
     heard = answer.state === 1 ? answer.value : 0;

@@ -42,10 +42,7 @@ export interface ValuePolicy {
 
 /** A step of a path: a property, an index, or an entry of a Map or Set. */
 type Step =
-  | string
-  | number
-  | { readonly key: unknown }
-  | { readonly of: string; readonly at: number };
+  string | number | { readonly key: unknown } | { readonly of: string; readonly at: number };
 
 /** Steps shown at each end of a long path. */
 const SHOWN_STEPS = 6;

@@ -66,7 +66,7 @@ async function askWorkers(
   const allowed = new Map<string, string>();
   const ask = async (all: readonly string[], sector: number): Promise<void> => {
     let progressMs = ports.clock.nowMs();
-    for (let from = 0; from < all.length; ) {
+    for (let from = 0; from < all.length;) {
       const batch = all.slice(from, from + WORKER_BATCH);
       batch.length = fittingNames(batch, roomBytes);
       const request = { verb: "check-access", ...question, sector, keys: batch } as const;

@@ -79,7 +79,7 @@ async function* pagesOf(
 ): AsyncIterable<(readonly [name: string, record: Uint8Array | undefined])[]> {
   const entries = [...restored];
   for (let at = 0; at < entries.length; at += PAGE) yield entries.slice(at, at + PAGE);
-  for (let after: string | undefined; ; ) {
+  for (let after: string | undefined; ;) {
     const page = await store.names(kind, after, PAGE);
     if (page.length === 0) return;
     const names = page.filter((name) => !restored.has(name));

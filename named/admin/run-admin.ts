@@ -67,7 +67,7 @@ export function runAdmin(parts: RunAdminParts): Runs {
     if (isOne) return yield [agent];
     for (const { name } of outlines) {
       let [range] = rangesOf(name, anyValueOf(RUNS_FIELD), PAGE);
-      for (let isFull = true; isFull; ) {
+      for (let isFull = true; isFull;) {
         const hits = await store.scanIndex(range);
         yield hits.map(([, each]) => each);
         isFull = hits.length === PAGE;

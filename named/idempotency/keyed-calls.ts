@@ -128,7 +128,7 @@ export async function storedResultRows(
   const from = table + encodeScalar(dayOf(retentionDateMs(thread.ports.clock, MAX_KEPT_MS), -1));
   const rows: Row[] = [];
   let range = { from, to: table + HIGHEST, reverse: false, limit: PAGE_ROWS };
-  for (let bytes = 0; bytes <= maxBytes; ) {
+  for (let bytes = 0; bytes <= maxBytes;) {
     const page = await readRows(store, activation, range, undefined);
     if (page.length === 0) return rows;
     for (const [key, value] of page) {

@@ -26,7 +26,7 @@ export interface RecentResult extends CallTicket {
 /** Decodes the entries. Their results are views of `bytes`. */
 export function readRecent(bytes: Buffer | undefined): RecentResult[] {
   const entries: RecentResult[] = [];
-  for (let at = 0; bytes !== undefined && at < bytes.length; ) {
+  for (let at = 0; bytes !== undefined && at < bytes.length;) {
     const resultAt = at + SESSION_AT + bytes[at];
     const end = resultAt + bytes[at + 1];
     entries.push({

@@ -171,7 +171,7 @@ async function* askModel(
   ctx.waitsFor("the model");
   if (!isStreamed) return await client.complete(message, call);
   // If the reader leaves early, the call's signal ends the request.
-  for (const deltas = client.stream(message, call); ; ) {
+  for (const deltas = client.stream(message, call); ;) {
     const { done, value } = await deltas.next();
     call.signal.throwIfAborted();
     if (done) return value;

@@ -231,7 +231,7 @@ export class Unloader implements TimerTarget {
     let wanted = needed + (needsReserve ? reserve.lent : 0) - free.length - leaving.size;
     if (wanted <= 0) return;
     wanted += Math.floor((to - from) * SPARE_SHARE);
-    for (let isFresh = false; wanted > 0; ) {
+    for (let isFresh = false; wanted > 0;) {
       if (candidates.length === 0) {
         if (isFresh) {
           // The idle agents have to stay, as online devices do.

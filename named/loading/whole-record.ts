@@ -44,7 +44,7 @@ export async function storedRecord(
   store: StoreAccess,
   name: string,
 ): Promise<Uint8Array | undefined> {
-  for (let missing = -1; ; ) {
+  for (let missing = -1; ;) {
     const record = (await store.load([name]))[0]?.record;
     if (isDamaged(record)) return record;
     const head = record && readHead(record);

@@ -70,7 +70,7 @@ export class IndexBuilder {
 
   async #run(): Promise<void> {
     const { thread } = this.#parts;
-    for (let failures = 0; this.#isWanted && !this.#isStopped; ) {
+    for (let failures = 0; this.#isWanted && !this.#isStopped;) {
       this.#isWanted = false;
       try {
         await this.#build();

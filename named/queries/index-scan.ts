@@ -109,7 +109,7 @@ async function* scan(
         to: to < range.to ? to : range.to,
       };
     }
-    for (let isFull = range.from < range.to; isFull; ) {
+    for (let isFull = range.from < range.to; isFull;) {
       query.signal?.throwIfAborted();
       const hits = await store.scanIndex(range);
       const page = hits

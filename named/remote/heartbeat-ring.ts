@@ -49,7 +49,7 @@ export function heartbeatReader(memory: SharedArrayBuffer): HeartbeatReader {
   const ring = new RingBuffer(memory, Float32Array);
   const batch = new Float32Array(BATCH_FLOATS);
   return (apply) => {
-    for (let left = ring.availableRead(); left > 0; ) {
+    for (let left = ring.availableRead(); left > 0;) {
       const length = ring.pop(batch);
       apply(batch, length);
       left -= length;

@@ -50,7 +50,7 @@ export function lookahead(
     cell: AgentCell | undefined,
   ): MessageEntry[] {
     const entries: MessageEntry[] = [];
-    for (let bytes = 0; entries.length < WINDOW; ) {
+    for (let bytes = 0; entries.length < WINDOW;) {
       const entry = mailboxes.popOldest(row, priority);
       if (entry === EMPTY) break;
       bytes += overflow.lengthOf(entry);

@@ -76,7 +76,7 @@ export class DueScan implements TimerTarget {
   async #scan(): Promise<void> {
     this.#isScanning = true;
     let nextMs: number | undefined;
-    for (let failures = 0; nextMs === undefined && !this.#isStopped; ) {
+    for (let failures = 0; nextMs === undefined && !this.#isStopped;) {
       try {
         nextMs = await this.#readPage();
         failures = 0;

@@ -13,7 +13,7 @@ type Counts = Record<string, number> | undefined;
 
 /** The number of named agents in a cut, by kind; undefined if its mesh has no kinds. Throws CutError. */
 export function countNamed(cut: Cut): Counts {
-  for (const steps = countSteps(cut); ; ) {
+  for (const steps = countSteps(cut); ;) {
     const { done, value } = steps.next();
     if (done) return value;
   }

@@ -11,7 +11,7 @@ export async function* loadEach(
   store: Pick<StoreAccess, "load">,
   names: readonly string[],
 ): AsyncGenerator<StoredAgent | undefined> {
-  for (let from = 0; from < names.length; ) {
+  for (let from = 0; from < names.length;) {
     const agents = await store.load(names.slice(from), PART_BYTES);
     from += agents.length;
     yield* agents;

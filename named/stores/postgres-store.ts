@@ -230,7 +230,7 @@ export class PostgresStore implements AgentStore, SharedStore {
 
   #dumpInto(writer: DumpWriter): Promise<readonly DumpPart[]> {
     return this.#inSnapshot(async (query) => {
-      for (let after: PgValue = Buffer.alloc(0), found = PAGE; found === PAGE; ) {
+      for (let after: PgValue = Buffer.alloc(0), found = PAGE; found === PAGE;) {
         const rows = await query(SQL.dumpAgents, after, PAGE);
         for (const row of rows) {
           writer.addAgent(agentOfRow(textOf(row.name), row));
@@ -242,7 +242,7 @@ export class PostgresStore implements AgentStore, SharedStore {
         }
         [after, found] = [rows.at(-1)?.name as Buffer, rows.length];
       }
-      for (let [row] = await query(SQL.dumpBody, Buffer.alloc(0), 0); row !== undefined; ) {
+      for (let [row] = await query(SQL.dumpBody, Buffer.alloc(0), 0); row !== undefined;) {
         const [name, revision] = [textOf(row.name), Number(row.revision)];
         writer.addBody({ name, revision, body: row.body as Buffer });
         [row] = await query(SQL.dumpBody, row.name as Buffer, revision);

@@ -51,7 +51,7 @@ export function replacesRows(encoded: Uint8Array | undefined): boolean {
 /** The writes, whose values are views of `encoded`. */
 export function* readWrites(encoded: Uint8Array = KEEP_ROWS): Iterable<RowWrite> {
   const bytes = Buffer.from(encoded.buffer, encoded.byteOffset, encoded.length);
-  for (let at = KEEP_ROWS.length; at < bytes.length; ) {
+  for (let at = KEEP_ROWS.length; at < bytes.length;) {
     const valueAt = at + HEADER_BYTES + bytes.readUInt16LE(at);
     const length = bytes.readInt32LE(at + 2);
     const key = bytes.toString("latin1", at + HEADER_BYTES, valueAt);

@@ -38,8 +38,7 @@ export interface StoreContents {
 
 /** The contents and the journal's batch at the latest write, or the damage to the file's structure that ended the check. */
 export type StoreCheck =
-  | { readonly contents: StoreContents; readonly journalBatch: number }
-  | { readonly fault: string };
+  { readonly contents: StoreContents; readonly journalBatch: number } | { readonly fault: string };
 
 /** Checks the file as of one commit. With `isOpen`, a store is using it. Throws errors that are not damage. */
 export function checkStore(path: string, isOpen: boolean): StoreCheck {

@@ -8,7 +8,7 @@ export async function* rowPages(
   name: string,
   range: KeyRange,
 ): AsyncGenerator<readonly Row[]> {
-  for (let rest = range; ; ) {
+  for (let rest = range; ;) {
     const page = [...readWrites(await store.rows(name, rest))] as Row[];
     if (page.length === 0) return;
     yield page;

@@ -71,7 +71,7 @@ export async function storedRows(
   range: KeyRange,
 ): Promise<Row[]> {
   const rows: Row[] = [];
-  for (let rest = range, bytes = 0; rows.length < range.limit; ) {
+  for (let rest = range, bytes = 0; rows.length < range.limit;) {
     const limit = Math.min(PAGE_ROWS, range.limit - rows.length);
     const encoded = await store.rows(name, { ...rest, limit }).catch((cause) => {
       const text = `the tables of ${name} could not be read from the store: ${thrownMessage(cause, 500)}`;

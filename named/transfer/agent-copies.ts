@@ -67,7 +67,7 @@ export class AgentCopies implements Disposable {
 
   async #pages(name: string, spool: Spool): Promise<SpooledBlock[]> {
     const pages: SpooledBlock[] = [];
-    for (let range = { ...FIRST_ROWS, limit: PAGE_ROWS }; ; ) {
+    for (let range = { ...FIRST_ROWS, limit: PAGE_ROWS }; ;) {
       const page = await this.#store.rows(name, range);
       const keys = Array.from(readWrites(page), ([key]) => key);
       pages.push(spool.add(intactRows(name, page)));

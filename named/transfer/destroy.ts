@@ -117,7 +117,7 @@ class Destruction {
         );
     }
     // After one page with a failure, the others are only named, because each might wait for its timeout.
-    for (const failures = this.#failed.size; ending.length > 0 && this.#failed.size === failures; )
+    for (const failures = this.#failed.size; ending.length > 0 && this.#failed.size === failures;)
       await this.#destroyPage(ending.splice(0, PAGE_AGENTS));
     for (const name of ending) this.#fail(name, unjudged("its first run was open"));
   }

@@ -146,7 +146,7 @@ export class WatchedAgent {
   async #update(): Promise<void> {
     const waiting = this.#waiting.length;
     let loading: Promise<unknown> | undefined;
-    for (let polls = 0; ; ) {
+    for (let polls = 0; ;) {
       const news = this.#takeNews();
       const isLast = this.#added.size === 0;
       const reply = await this.#ask(news);

@@ -115,7 +115,7 @@ export class SentRequests {
       if (!(await isGranted)) return;
       this.#withdrawn.add(id);
       this.#evicted.delete(id);
-      for (let isWritten = false; !isWritten; ) {
+      for (let isWritten = false; !isWritten;) {
         const { record, entry } = await this.#read();
         isWritten = await entry.replace(record);
       }

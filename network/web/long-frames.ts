@@ -57,7 +57,7 @@ export class LongFrames {
     const frames: string[] = [];
     const [[agent, line] = []] = this.#lines;
     if (agent === undefined || line === undefined) return frames;
-    for (let length = 0; length < PART_LENGTH && line.frames.length > 0; ) {
+    for (let length = 0; length < PART_LENGTH && line.frames.length > 0;) {
       const frame = line.frames.at(0) as WaitingFrame;
       const { text, sent } = frame;
       if (text === "") {

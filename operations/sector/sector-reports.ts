@@ -110,7 +110,7 @@ export class SectorReports {
   #clustersReached(part: SectorOperation): number {
     const { agentsPerCluster } = this.#thread.view.topology;
     let reached = 0;
-    for (let bit = part.nextBit(0); bit < part.agents; ) {
+    for (let bit = part.nextBit(0); bit < part.agents;) {
       const isReached = !part.progress.isSkipped(bit);
       if (isReached) reached++;
       bit = part.nextBit(bit + (isReached ? agentsPerCluster - (bit % agentsPerCluster) : 1));

@@ -48,13 +48,7 @@ export interface AgentFacts {
  * | `abandoned` | a timeout or an abort                           | ends                                 |
  */
 export type OutcomeKind =
-  | "finished"
-  | "answered"
-  | "notBegun"
-  | "unable"
-  | "crashed"
-  | "failed"
-  | "abandoned";
+  "finished" | "answered" | "notBegun" | "unable" | "crashed" | "failed" | "abandoned";
 
 /** The end of an attempt. The caller gets its `answer`, or else its `error`. */
 export interface Outcome {

@@ -1,4 +1,4 @@
-import { type MessagePort, type TransferListItem, Worker } from "node:worker_threads";
+import { type MessagePort, type Transferable, Worker } from "node:worker_threads";
 import { MeshError } from "../../api/actor/errors.ts";
 import { codeUrl, loaderFlags } from "../package-files.ts";
 import { PendingRequests } from "../pending-requests.ts";
@@ -24,7 +24,7 @@ export interface DatabaseReply {
 export interface DatabaseThreadOptions {
   readonly workerData: unknown;
   /** The ports in `workerData`. */
-  readonly transferList?: TransferListItem[];
+  readonly transferList?: Transferable[];
   /** Whether the process may exit while no call is pending. */
   readonly unrefWhenIdle?: boolean;
   /** Makes the error for the end of the thread, and for a failure that has no code. */
@@ -70,7 +70,7 @@ export class DatabaseClient {
   call<Result>(
     method: string,
     args: readonly unknown[] = [],
-    transfer: readonly TransferListItem[] = [],
+    transfer: Transferable[] = [],
   ): Promise<Result> {
     return new Promise((resolve, reject) => {
       if (this.#exitError !== undefined) throw this.#exitError;

@@ -319,7 +319,7 @@ export class PgClient {
   /** Closes the connection once the server has twice been found not to work on a statement that it does not answer. */
   async #watch(statement: Progress, fail: () => void): Promise<void> {
     const { stream } = this.#driver.connection;
-    for (let misses = 0; misses < 2; ) {
+    for (let misses = 0; misses < 2;) {
       const { bytesRead } = stream;
       const isWorking = (await this.#isWorking(statement)) ?? !statement.isOverdue;
       await sleep(isWorking ? WORKING_MS : MISSED_MS, undefined, { ref: false });

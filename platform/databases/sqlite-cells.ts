@@ -159,7 +159,7 @@ function decodeValue(type: number, bytes: Buffer): Buffer | number | null {
 }
 
 function readVarint(bytes: Buffer, cursor: { at: number }): number {
-  for (let value = 0; Number.isSafeInteger(value * 128); ) {
+  for (let value = 0; Number.isSafeInteger(value * 128);) {
     const byte = bytes.readUInt8(cursor.at++);
     value = value * 128 + (byte & 0x7f);
     if (byte < 0x80) return value;

@@ -91,7 +91,7 @@ function syncOpened(file: number): void {
 /** Writes all the bytes to an open file, syncs it and closes it. */
 export function writeSynced(file: number, bytes: Uint8Array): void {
   try {
-    for (let at = 0; at < bytes.length; ) at += writeSync(file, bytes, at);
+    for (let at = 0; at < bytes.length;) at += writeSync(file, bytes, at);
     fsyncSync(file);
   } finally {
     closeSync(file);

@@ -15,11 +15,11 @@ export function createScratchFile(path: string, flags = "w+"): number {
 export function scratchFile(descriptor: number): OverflowFile {
   return {
     write(bytes, length, position) {
-      for (let done = 0; done < length; )
+      for (let done = 0; done < length;)
         done += writeSync(descriptor, bytes, done, length - done, position + done);
     },
     read(bytes, length, position) {
-      for (let done = 0; done < length; ) {
+      for (let done = 0; done < length;) {
         const read = readSync(descriptor, bytes, done, length - done, position + done);
         if (read === 0) throw new Error(`the file ends before byte ${position + length}`);
         done += read;

@@ -80,7 +80,7 @@ export async function deleteDamaged(
   );
   for (const { name } of damaged.filter(({ lostState }) => !lostState)) {
     const [agent] = await store.load([name]);
-    for (let range = FIRST_ROWS; ; ) {
+    for (let range = FIRST_ROWS; ;) {
       const page = [...readWrites(await store.rows(name, range))];
       if (page.length === 0) break;
       const deletions = page

@@ -17,7 +17,7 @@ export async function drain(
 ): Promise<void> {
   const { dispatcher, statusReader, gathers } = mainServices;
   const { outbox, journal } = dispatcher;
-  for (let still = 0; still < 2 && systemClock.nowMs() < deadlineMs; ) {
+  for (let still = 0; still < 2 && systemClock.nowMs() < deadlineMs;) {
     const idle =
       !dispatcher.busy &&
       outbox.waiting === 0 &&

@@ -27,14 +27,7 @@ const AGENT_FILTER = {
 } as const;
 
 type MeshMethod =
-  | "agents"
-  | "listAgents"
-  | "browse"
-  | "heal"
-  | "freeze"
-  | "reload"
-  | "restart"
-  | "stop";
+  "agents" | "listAgents" | "browse" | "heal" | "freeze" | "reload" | "restart" | "stop";
 
 const OF_MESH: Readonly<Record<MeshMethod, OptionTable>> = {
   agents: { ...AGENT_FILTER, children: "boolean" } satisfies TableAt<Mesh["agents"], 0>,

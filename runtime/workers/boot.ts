@@ -19,7 +19,7 @@ export async function untilBooted(
   onProgress: MeshOptions["onProgress"],
   { signal, startFailure }: BootEnds,
 ): Promise<void> {
-  for (let reported = -1; !pool.running; ) {
+  for (let reported = -1; !pool.running;) {
     signal?.throwIfAborted();
     const reason = startFailure();
     if (reason !== undefined) throw reason;

@@ -409,7 +409,8 @@ export class WorkerPool {
     worker.blameless = false;
     const watch = lostMs === 0 ? undefined : this.#watchReturn(worker, lostMs);
     try {
-      const how = { transferList: [port2], signal: worker.abort.signal };
+      // piscina derives the type of this list from the wrong overload of `postMessage`.
+      const how = { transferList: [port2] as object, signal: worker.abort.signal };
       const { unloadable } = (await threads.run(task, how)) as WorkerEnd;
       if (unloadable === undefined) return undefined;
       const { code, sentence: message, cause } = unloadable;

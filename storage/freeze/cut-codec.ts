@@ -441,7 +441,7 @@ function decodeList<T>(
   behind = (_at: number): number => 0,
 ): T[] {
   const entries: T[] = [];
-  for (let at = 0; at < section.length; ) {
+  for (let at = 0; at < section.length;) {
     needs(part, section, at, headerBytes);
     const length = section.readUInt32LE(at + headerBytes - 4);
     const rest = length + behind(at);

@@ -30,7 +30,7 @@ function finish(harness: JournalHarness, sequence: number, agent = 1): void {
 function compact(harness: JournalHarness): void {
   commit(harness);
   const numbers = () => segmentNumbers(harness.files.list());
-  for (const last = numbers().at(-1) as number; numbers()[0] <= last; ) {
+  for (const last = numbers().at(-1) as number; numbers()[0] <= last;) {
     harness.state(1, 0, 1, 1000);
     commit(harness);
   }

@@ -131,7 +131,7 @@ function createFile(path: string): JournalFile {
   let end = 0;
   return {
     append(bytes) {
-      for (let written = 0; written < bytes.length; )
+      for (let written = 0; written < bytes.length;)
         written += writeSync(file, bytes, written, bytes.length - written, end + written);
       end += bytes.length;
     },

@@ -94,7 +94,7 @@ export class JournalIndex {
   #segmentOf(ordinal: number): IndexedSegment {
     const { segments } = this;
     let low = 0;
-    for (let high = segments.length - 1; low < high; ) {
+    for (let high = segments.length - 1; low < high;) {
       const middle = (low + high + 1) >> 1;
       if (segments[middle].first <= ordinal) low = middle;
       else high = middle - 1;

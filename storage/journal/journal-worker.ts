@@ -36,9 +36,7 @@ export interface JournalWritten extends JournalPlace {
 
 /** A message from the writer's thread to main. `failed` is the positive errno with which writes began to fail. */
 export type JournalWorkerEvent =
-  | JournalWritten
-  | { readonly failed: number }
-  | { readonly recovered: true };
+  JournalWritten | { readonly failed: number } | { readonly recovered: true };
 
 /** What main passes to the writer's thread. */
 export interface JournalTask {

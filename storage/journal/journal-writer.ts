@@ -339,7 +339,7 @@ export class JournalWriter {
     const { rings } = this.#ports;
     const tails = this.#tails;
     for (let i = 0; i < rings.length; i++) tails[i] = rings[i].tail;
-    for (let stable = false; !stable; ) {
+    for (let stable = false; !stable;) {
       stable = true;
       for (let i = 0; i < rings.length; i++) {
         const tail = rings[i].tail;

@@ -357,7 +357,7 @@ export class MeshJournal implements Journal {
       else if ("recovered" in event) alarm.recovered();
       else this.tail?.written(event);
     });
-    this.#worker.on("error", (error) => {
+    this.#worker.on("error", (error: Error) => {
       Atomics.store(this.#control, JOURNAL_STATE, JournalState.FAILING);
       releaseRetryLock(this.#control, RetryLock.WRITER);
       ringDoorbell(controlOf(memory.control, 0));

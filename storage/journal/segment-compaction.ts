@@ -21,7 +21,7 @@ export class SegmentCompaction {
     const name = segmentName(segment.number);
     this.#segment = segment;
     this.#memory = readMemory(files, name, spare);
-    for (let offset = SEGMENT_BYTES; offset < segment.bytes; ) {
+    for (let offset = SEGMENT_BYTES; offset < segment.bytes;) {
       const batch = readBatch(this.#memory, offset, segment.bytes);
       if ("fault" in batch) throw new JournalCorruptError(name, offset, batch.fault);
       offset += batch.bytes;

@@ -106,7 +106,7 @@ export async function heal(
       const state = stateOf(threadId);
       return state === ThreadState.RUNNING || state === ThreadState.STOPPED;
     };
-    for (let answers = 0; answers < 2; ) {
+    for (let answers = 0; answers < 2;) {
       if (!(await waitUntil(isSettled, endMs - clock.nowMs()))) return false;
       if (run === undefined || stateOf(threadId) === ThreadState.STOPPED) return true;
       const answer = await requests.ask(run.from, { verb: "count-suspects" }, PROBE_MS);

@@ -19,7 +19,7 @@ const brittle = defineAgent({
 });
 
 function spinFor(ms) {
-  for (const endMs = performance.now() + ms; performance.now() < endMs; );
+  for (const endMs = performance.now() + ms; performance.now() < endMs;);
 }
 
 /** The outcome of an ask, as a serializable value. */

@@ -4,7 +4,7 @@ import { defineAgent, ready } from "../../dist/index.js";
 const stuck = defineAgent({ init: () => ({}), receive: () => new Promise(() => {}) });
 
 function compute(ms) {
-  for (const untilMs = performance.now() + ms; performance.now() < untilMs; );
+  for (const untilMs = performance.now() + ms; performance.now() < untilMs;);
 }
 
 export default defineAgent({

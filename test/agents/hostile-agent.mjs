@@ -55,10 +55,10 @@ const verbs = {
     throw new Error("told to fail");
   },
   heap: () => {
-    for (const kept = []; ; ) kept.push(new Array(1e5).fill(Math.random()));
+    for (const kept = []; ;) kept.push(new Array(1e5).fill(Math.random()));
   },
   buffers: async () => {
-    for (const kept = []; ; ) {
+    for (const kept = []; ;) {
       kept.push(Buffer.alloc(16 << 20, 1));
       await new Promise((resolve) => setTimeout(resolve, 5));
     }
@@ -77,7 +77,7 @@ const verbs = {
     bytes.writeUInt32LE(bytes.length - 4);
     bytes[4] = 0xdd;
     bytes.writeUInt32BE(bytes.length - 9, 5);
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       try {
         at += writeSync(3, bytes, at);
       } catch (error) {

@@ -14,7 +14,7 @@ export default defineAgent({
       case "sleep":
         return new Promise((resolve) => setTimeout(resolve, ms)).then(() => void seen.push("woke"));
       case "spin":
-        for (const endMs = performance.now() + ms; performance.now() < endMs; );
+        for (const endMs = performance.now() + ms; performance.now() < endMs;);
     }
   },
 });

@@ -17,7 +17,7 @@ export const account = defineKind({
     ids: { read: (ctx) => idsOf(ctx.state) },
     /** Keeps the worker from answering the main thread, which lengthens the short phases of a handover. */
     compute(_ctx, ms) {
-      for (const endMs = performance.now() + ms; performance.now() < endMs; );
+      for (const endMs = performance.now() + ms; performance.now() < endMs;);
     },
   },
 });

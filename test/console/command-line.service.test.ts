@@ -250,7 +250,7 @@ test("a mesh is frozen from another terminal, thawed, and forked", async () => {
     const { out: difference } = await run("diff", file);
     assert.match(difference, /messages in flight in both/);
     assert.match((await run("fork", "--stop", id)).out, /^fork-1 is stopping/);
-    for (let gone = false; !gone; ) {
+    for (let gone = false; !gone;) {
       await new Promise((resolve) => setTimeout(resolve, 20));
       gone = (await run("fork", "--stop", id)).code !== 0;
     }

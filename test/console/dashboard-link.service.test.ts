@@ -43,7 +43,7 @@ test("a paused or killed mesh dims the page, and a new token is asked for by nam
 
   first.child.kill("SIGSTOP");
   // Five seconds of the page's clock, after the last message that was still on its way.
-  for (let seen = -1; seen !== (await page.evaluate("window.messages")); ) {
+  for (let seen = -1; seen !== (await page.evaluate("window.messages"));) {
     seen = await page.evaluate("window.messages");
     await page.clock.runFor(5_000);
   }

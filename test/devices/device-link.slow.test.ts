@@ -36,7 +36,7 @@ test("a backlog of one-way calls takes few round trips, also from the overflow",
   const session = { queues: true, deliver: (each) => got.push(each), cancel() {}, clock() {} };
   await mesh.get("twin", "a").notify(400);
   const link = await mesh.devices.attach("lamp", "a", [], session);
-  for (let answered = 0; answered < 400; ) {
+  for (let answered = 0; answered < 400;) {
     await until("many are on their way", () => got.length >= Math.min(400, answered + 50));
     for (; answered < got.length; answered++) link.acted(got[answered].id, 0, undefined);
   }

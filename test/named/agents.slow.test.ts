@@ -112,10 +112,10 @@ describe("a mesh with only kinds", () => {
       MESH_UNSUPPORTED_VALUE: (ctx) => void (ctx.state.bad = () => 1),
       MESH_PAYLOAD_TOO_LARGE: (ctx) => (ctx.state.bad = "x").repeat(17 * 2 ** 20),
       MESH_SEND_LIMIT: (ctx) => {
-        for (ctx.state.bad = 0; ; ) ctx.get("counter", "never", { oneWay: true }).add();
+        for (ctx.state.bad = 0; ;) ctx.get("counter", "never", { oneWay: true }).add();
       },
       MESH_SCHEDULE_LIMIT: (ctx) => {
-        for (ctx.state.bad = 0; ; ) ctx.schedule.after(1, "read");
+        for (ctx.state.bad = 0; ;) ctx.schedule.after(1, "read");
       },
     };
     for (const [code, action] of Object.entries(cases)) {

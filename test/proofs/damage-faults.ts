@@ -73,7 +73,7 @@ function changed(
 
 function difference(file: string, before: Buffer, after: Buffer): Omit<Damage, "file"> {
   const touched = new Set<string>();
-  for (let from = 0; from < before.length; ) {
+  for (let from = 0; from < before.length;) {
     const next = file.endsWith(".journal") ? before.indexOf(BATCH_MAGIC, from + 1) : from + PAGE;
     let to = next < 0 ? before.length : next;
     if (!before.subarray(from, to).equals(after.subarray(from, to))) {

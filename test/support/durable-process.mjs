@@ -15,7 +15,7 @@ const mesh = await createMesh({
   log: "silent",
   checkpointMs: 50,
 });
-for (let still = 0; still < 2; ) {
+for (let still = 0; still < 2;) {
   const { inFlight, sent, accepted } = mesh.status().messages;
   still = inFlight === 0 && sent <= accepted ? still + 1 : 0;
   await new Promise((resolve) => setTimeout(resolve, 2));

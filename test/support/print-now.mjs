@@ -8,7 +8,7 @@ const neverSet = new Int32Array(new SharedArrayBuffer(4));
 /** Writes all of `text` to standard output before it returns. Node makes a pipe non-blocking, so it may be full. */
 export function printNow(text) {
   const bytes = Buffer.from(text);
-  for (let written = 0; written < bytes.length; ) {
+  for (let written = 0; written < bytes.length;) {
     try {
       written += writeSync(STDOUT, bytes, written);
     } catch (error) {

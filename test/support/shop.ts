@@ -188,7 +188,7 @@ export class Shop {
       heard.has(`last-${key}`) && watches.get(key).value.includes(`last-${key}`);
     let faults = [];
     // One-way calls and workflows may still be on their way.
-    for (const endMs = performance.now() + PATIENCE_MS / 2; performance.now() < endMs; ) {
+    for (const endMs = performance.now() + PATIENCE_MS / 2; performance.now() < endMs;) {
       const books = await Promise.all(ACCOUNTS.map((key) => client.get("account", key).ids()));
       const booked = books.flatMap((ids, i) => ids.map((id) => `${ACCOUNTS[i]} ${id}`));
       const distinct = new Set();

@@ -156,7 +156,7 @@ function isUp({ joinsAtMs = 0, diesAtMs = Infinity }: Worker, nowMs: number): bo
 export function sharedQueueMs(workers: readonly Worker[], sizes: readonly number[]): number {
   const freeMs = workers.map(({ joinsAtMs = 0, fault }) => (fault ? Infinity : joinsAtMs));
   let lastMs = 0;
-  for (let next = 0; next < sizes.length; ) {
+  for (let next = 0; next < sizes.length;) {
     const at = freeMs.indexOf(Math.min(...freeMs));
     const { ms, diesAtMs = Infinity } = workers[at];
     freeMs[at] += ms * sizes[next];

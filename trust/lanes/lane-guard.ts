@@ -279,7 +279,7 @@ export class LaneGuard {
     const first = (position + BATCH_CELLS) | 0;
     let used = BATCH_CELLS;
     this.#framesBeforeWrap = count;
-    for (let i = 0; i < count; ) {
+    for (let i = 0; i < count;) {
       const cell = (position + used) & (cells - 1);
       const at = RING_CELLS + cell * CELL_WORDS;
       const length = Frame.length(ring.words, at);

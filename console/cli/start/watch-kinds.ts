@@ -27,7 +27,7 @@ export async function watchKinds<Outcome extends { readonly restarts: boolean }>
 ): Promise<Outcome> {
   const warn = (fields: unknown, message?: string): void =>
     say(frontEnd, escapeControls(`${message}: ${JSON.stringify(fields)}`));
-  for (let outcome: Outcome | undefined; ; ) {
+  for (let outcome: Outcome | undefined; ;) {
     const change = new AbortController();
     const stopWatching = watchModules(sourcesOf(kinds), { warn }, () => change.abort());
     try {

@@ -142,7 +142,7 @@ export class ChildCall {
     const run = this.#run;
     const isOld = this.#mayHaveBegun && run.wallMs() - this.#entry.startedMs > REMEMBERED_MS;
     let reply = isOld ? await this.#recall() : RESEND;
-    for (let failures = 0; !this.#isOvertaken; ) {
+    for (let failures = 0; !this.#isOvertaken;) {
       if (reply !== RESEND) return reply;
       if (run.transaction.isOver) break;
       const { notice } = this.#children;

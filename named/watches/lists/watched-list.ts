@@ -106,7 +106,7 @@ export class WatchedList {
   async #run(): Promise<void> {
     const { main, later } = this.#owner.parts;
     const { clock } = main.thread.ports;
-    for (let [failures, sinceMs] = [0, 0]; !this.#isClosed; ) {
+    for (let [failures, sinceMs] = [0, 0]; !this.#isClosed;) {
       if (failures === 0) sinceMs = clock.nowMs();
       try {
         await this.#update();

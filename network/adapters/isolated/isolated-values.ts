@@ -51,7 +51,7 @@ export function checkValues(bytes: Buffer): void {
 /** RangeError when a decoded frame has too many parts, counting an object once for each reference to it. */
 export function checkExpansion(frame: unknown): void {
   const due: unknown[] = [frame];
-  for (let values = 1; due.length > 0; ) {
+  for (let values = 1; due.length > 0;) {
     const value = due.pop();
     if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) continue;
     for (const member of membersOf(value)) {

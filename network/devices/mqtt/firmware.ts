@@ -57,8 +57,7 @@ export interface Exchange {
 
 /** The answer to take, or a message that makes the device report. */
 export type FollowUp =
-  | { readonly value: unknown }
-  | { readonly topic: string; readonly payload: string };
+  { readonly value: unknown } | { readonly topic: string; readonly payload: string };
 
 /** The topics and payloads of one kind's devices. */
 export interface Firmware {

@@ -374,7 +374,7 @@ export class SectorMigration {
   /** Polls `countLeft` for as long as its result is positive and keeps falling. */
   async #untilNoneLeft(countLeft: () => number | Promise<number>): Promise<void> {
     let least = Number.POSITIVE_INFINITY;
-    for (let stalledChecks = 0; stalledChecks < STALLED_CHECKS; ) {
+    for (let stalledChecks = 0; stalledChecks < STALLED_CHECKS;) {
       const left = await countLeft();
       if (left <= 0) return;
       stalledChecks = left < least ? 0 : stalledChecks + 1;
@@ -461,7 +461,7 @@ export class SectorMigration {
     const { thread } = this.#ports;
     const { clock } = thread.ports;
     const endMs = clock.nowMs() + drainMs;
-    for (let idleChecks = 0; idleChecks < IDLE_CHECKS && clock.nowMs() < endMs; ) {
+    for (let idleChecks = 0; idleChecks < IDLE_CHECKS && clock.nowMs() < endMs;) {
       if (this.#isAbandoned) return;
       idleChecks = this.#isIdle(sector) ? idleChecks + 1 : 0;
       await pauseOn(this.#ports.later, POLL_MS);

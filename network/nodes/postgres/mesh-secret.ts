@@ -136,7 +136,7 @@ async function signValues(
   }
   for (const row of await database.query(SQL.logs)) {
     const log = row.log as string;
-    for (let next = 1; ; ) {
+    for (let next = 1; ;) {
       const page = await database.query(SQL.entries, log, next);
       if (page.length === 0) break;
       const numbers = page.map(({ number }) => Number(number));

@@ -275,7 +275,7 @@ export function postgresRecords(
       // Stop at the entry that is last now, because the log's writer may keep appending.
       const end = (await last(log))?.number ?? 0;
       const entries: LogEntry[] = [];
-      for (let next = from; next <= end; ) {
+      for (let next = from; next <= end;) {
         const page = (await untilAnswered(statement(SQL.entries, log, next))).map(entryOf);
         entries.push(...page);
         next = (page.at(-1)?.number ?? end) + 1;

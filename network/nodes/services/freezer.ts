@@ -435,7 +435,7 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
   async function fetchCut(node: string): Promise<CutPart> {
     const { bytes, sectors } = await nodes.ask(node, "freeze.cut", []);
     const pieces: Uint8Array[] = [];
-    for (let from = 0; from < bytes; ) {
+    for (let from = 0; from < bytes;) {
       const piece = await nodes.ask(node, "freeze.piece", [from]);
       if (piece.length === 0)
         throw new MeshError("MESH_NODE_SILENT", `${node} no longer has its snapshot`);

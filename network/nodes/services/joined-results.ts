@@ -89,7 +89,7 @@ export class JoinedResults {
   async fetch(node: string, { number, bytes }: OfferedResult): Promise<OperationResult> {
     const key = this.#nodes.joined.others.get(node);
     const all = new Uint8Array(bytes);
-    for (let from = 0; from < bytes; ) {
+    for (let from = 0; from < bytes;) {
       const piece = await this.#nodes.ask(node, "operations.result", [number, from]);
       all.set(piece, from);
       from += piece.length;

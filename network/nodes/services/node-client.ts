@@ -16,8 +16,7 @@ export interface Answered<T> {
 
 /** One node's answer, or the reason why there is none. */
 export type Reply<T> =
-  | Answered<T>
-  | { readonly node: string; readonly value?: undefined; readonly error: MeshError };
+  Answered<T> | { readonly node: string; readonly value?: undefined; readonly error: MeshError };
 
 /**
  * Typed calls to other nodes, by node name; `calls.ts` lists them. There are three usual ways to ask:

@@ -136,7 +136,7 @@ export class DistributedOpenOperations implements Operations, OtherNodes {
     const { nodes, later } = this.#ports;
     const id = asked.request?.id as string;
     const text = `id: the operation ${id} has ended, and its result was lost with its node; see history before you repeat it`;
-    for (let node = first; ; ) {
+    for (let node = first; ;) {
       try {
         if (node === nodes.name) return await this.#resultOf(asked);
         const offered = await nodes.ask(node, "operations.join", [asked], LONGEST_ASK_MS);

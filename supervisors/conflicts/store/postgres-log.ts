@@ -289,7 +289,7 @@ export class PostgresLog extends SqlLog<true> implements ConflictLog {
     const page =
       `SELECT node, seq, hash, body, signature, ${COLUMNS.join(", ")} FROM ${SCHEMA_NAME}.log ` +
       `WHERE (node, seq) > ($1, $2) ORDER BY node, seq LIMIT ${PAGE}`;
-    for (let node = "", after = "-9223372036854775808"; ; ) {
+    for (let node = "", after = "-9223372036854775808"; ;) {
       const rows = await this.#link.read(page, [node, after]);
       for (const row of rows) {
         node = String(row.node);
@@ -314,7 +314,7 @@ export class PostgresLog extends SqlLog<true> implements ConflictLog {
       `SELECT h.conflict_id, h.data, l.body FROM ${SCHEMA_NAME}.held h ` +
       `LEFT JOIN ${SCHEMA_NAME}.log l ON l.conflict_id = h.conflict_id AND l.kind = 'conflict' ` +
       "WHERE h.conflict_id > $1 ORDER BY h.conflict_id LIMIT 500";
-    for (let after = ""; ; ) {
+    for (let after = ""; ;) {
       const rows = await this.#link.read(page, [after]);
       for (const { conflict_id, data, body } of rows) {
         after = String(conflict_id);

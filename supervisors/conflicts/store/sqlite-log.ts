@@ -307,7 +307,7 @@ export class SqliteLog extends SqlLog<false> implements ConflictFile {
     const page = this.#sql(
       `SELECT seq, hash, body, ${signature} FROM log WHERE seq > ? ORDER BY seq LIMIT ?`,
     );
-    for (let after = Number.MIN_SAFE_INTEGER; ; ) {
+    for (let after = Number.MIN_SAFE_INTEGER; ;) {
       const rows = page.all(after, PAGE);
       const whole = rows.every((row) =>
         add(Number(row.seq), String(row.body), String(row.hash), row.signature),
@@ -324,7 +324,7 @@ export class SqliteLog extends SqlLog<false> implements ConflictFile {
        FROM held h LEFT JOIN log l ON l.conflict_id = h.conflict_id AND l.kind = 'conflict'
        WHERE h.rowid > ? ORDER BY h.rowid LIMIT 500`,
     );
-    for (let after = 0; ; ) {
+    for (let after = 0; ;) {
       const rows = page.all(after);
       for (const { conflict_id, data, hash } of rows) {
         if (dataHash(String(data)) !== hash)

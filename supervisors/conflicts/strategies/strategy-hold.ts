@@ -1,4 +1,4 @@
-import { type BinaryLike, createHash } from "node:crypto";
+import { createHash } from "node:crypto";
 import { writeValue } from "../../../coordination/conflicts/written-value.ts";
 import { type Case, review, type Verdict } from "./conflict-resolver.ts";
 
@@ -76,6 +76,6 @@ async function holdOperation(at: Case, operation: number): Promise<Verdict> {
 /** SHA-256 of a string or bytes directly, or of any other value's serialized form. */
 function hashOf(payload: unknown): string {
   const isRaw = typeof payload === "string" || ArrayBuffer.isView(payload);
-  const data = isRaw ? (payload as BinaryLike) : writeValue(payload);
+  const data = isRaw ? (payload as string | NodeJS.ArrayBufferView) : writeValue(payload);
   return createHash("sha256").update(data).digest("hex");
 }
