@@ -138,7 +138,8 @@ function bundleRemoteCommands() {
   const withoutLazyParts = {
     name: "without-lazy-parts",
     // Only local commands import code on demand, and they run in the main bundle.
-    resolveId: (_id, _importer, { kind }) => (kind === "dynamic-import" ? false : null),
+    resolveId: (_id, _importer, { kind }) =>
+      kind === "dynamic-import" ? { id: "mesh-30k/only-in-local-commands", external: true } : null,
   };
   return build({
     cwd: root,
@@ -147,7 +148,7 @@ function bundleRemoteCommands() {
     // zod is a hundred files, most of them unused.
     external: (id) => isPackage(id) && id !== "zod",
     treeshake: { moduleSideEffects: false },
-    transform: { target: "node20" },
+    transform: { target: "node26" },
     plugins: [withoutLazyParts, ownAddress, lazyBuiltins],
     checks: { ineffectiveDynamicImport: false, bundlerTimings: false },
     output: {
@@ -194,7 +195,7 @@ async function bundleEntries(entries, groups, plugins) {
     platform: "node",
     external: isPackage,
     // The global `Buffer` is a getter, which V8 calls at every use.
-    transform: { target: "node20", inject: { ...REAL_TIMERS, Buffer: ["node:buffer", "Buffer"] } },
+    transform: { target: "node26", inject: { ...REAL_TIMERS, Buffer: ["node:buffer", "Buffer"] } },
     plugins: [ownAddress, lazyBuiltins, constantBindings, lineMaps, ...plugins],
     checks: { ineffectiveDynamicImport: false, bundlerTimings: false },
     output: {
