@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { RestartStrategy, RestartType, SupervisionOptions } from "../api/mesh/supervision.ts";
 import { completeSupervision, type ExitReason } from "./restart.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { MAX_DEPTH } from "./frames.ts";
 import { encodeHeartbeat, HEARTBEAT_HEADER_BYTES } from "./heartbeat.ts";

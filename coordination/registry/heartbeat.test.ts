@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 import { ACTIVE, DEGRADED, OFFLINE, QUARANTINED, STARTING } from "./agent-state.ts";
 import { computeScore, heartbeat, heartbeatRange } from "./heartbeat.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 import { impedanceClassIndex } from "../topology/impedance-class.ts";
 import {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { createTopology } from "../topology/topology.ts";
 import { ANOMALY_WINDOW_MS, AnomalyTree, type Escalation, TO_COMPROMISE } from "./anomaly-tree.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { clusterAddress } from "./address.ts";
 import { type ClusterPlaces, planGrowth, planShrink, runsOf } from "./growth-plan.ts";

@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { createPackr, NO_SHAPES } from "./msgpack.ts";
 import { PayloadCodec } from "./payload.ts";

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { addExtension, Packr } from "msgpackr";
 import { describe, expect, test } from "vitest";
 import { AuthorizedMessage } from "./authorized-message.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { hashOf } from "../../actors/thread/names.ts";
 import { RecordCache } from "./record-cache.ts";

@@ -1,5 +1,5 @@
 // The queue's decisions, on a virtual clock.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   type Job,

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Cut, CutGather, CutMessage } from "../../api/mesh/cut.ts";
 import { CutError } from "../../api/mesh/cut.ts";

@@ -1,6 +1,6 @@
 // The journal's size, with segments of 4 KiB. Sizes that are fixed in bytes elsewhere count in segments here.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import { JOURNAL_RETAINS } from "../../mailbox/layout.ts";

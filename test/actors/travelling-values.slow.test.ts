@@ -1,5 +1,5 @@
 // Any value that agents can send may appear in a conflict, in quarantine, or as an answer that is compared with others.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
 import type { Conflict } from "../../api/services/conflict-log.ts";
 import type { Mesh } from "../../index.ts";

@@ -1,6 +1,6 @@
 // A chat under random requests and crashes. The model gives one part for each tick of the test, so a seed repeats.
 import { tool } from "ai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { z } from "zod";
 import { defineChat } from "../../dist/ai/index.js";

@@ -1,5 +1,5 @@
 // Seeded damage to the frames of a client. `SEED=2` tries other cases.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { encodeValue } from "../../api/protocol/json-values.ts";
 import { Access } from "../../network/web/access.ts";

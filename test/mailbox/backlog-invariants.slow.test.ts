@@ -1,5 +1,5 @@
 // Two invariants of the simulated mesh: every finite workload finishes, and a backlog delays no unrelated agent.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { defineAgent, defineKind, ready } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";

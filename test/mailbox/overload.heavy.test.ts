@@ -1,5 +1,5 @@
 // Agents forward their messages while more arrive from outside than there is capacity for: the run still finishes.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import type { ActorRef } from "../../api/actor/ref.ts";

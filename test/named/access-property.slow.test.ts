@@ -2,7 +2,7 @@
 // through cut links, crashes and destroyed agents.
 // `SEED=2` tries other plays, and `RUNS=100` more.
 import { Readable } from "node:stream";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { testMesh } from "../../dist/testing/index.js";
 import { Access } from "../../network/web/access.ts";

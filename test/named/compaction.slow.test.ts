@@ -1,7 +1,7 @@
 // The SQLite store's compaction, compared with the store in memory while both are written.
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { hashOf } from "../../actors/thread/names.ts";
 import { openSqliteStore } from "../../dist/named/stores/sqlite-store.js";

@@ -1,5 +1,5 @@
 // A replay has the same state and rows as an undisturbed run, also of a tool that has failed.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { defineKind, event, table } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";

@@ -1,5 +1,5 @@
 // Chains of awaited calls among more busy agents than `maxActive`, in virtual time.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { defineKind } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { defineKind } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";

@@ -1,6 +1,6 @@
 // Watchers follow queries through cut links, crashes, `all` and rules that read the clock. `SEED=2` tries other plays,
 // and `RUNS=100` more.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { testMesh } from "../../dist/testing/index.js";
 import { meets, parseWhere } from "../../named/queries/conditions.ts";

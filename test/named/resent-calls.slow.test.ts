@@ -1,5 +1,5 @@
 // A client's resent call takes effect once, whether its result is in the agent's record or in its table.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { defineKind, table } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";

@@ -2,7 +2,7 @@
 // biome-ignore-all lint/suspicious/noAssignInExpressions: one-line tools
 import { once } from "node:events";
 import { inspect } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { table } from "../../dist/index.js";
 import { account, callsTools, down, start, tool, useTools } from "../support/runs.ts";

@@ -1,6 +1,6 @@
 // Watchers follow boards through cut links, crashes, `all` and migrations.
 // `SEED=2` tries other plays, and `RUNS=100` more.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { defineKind } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";

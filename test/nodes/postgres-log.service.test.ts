@@ -6,7 +6,7 @@ import Module from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, assert, beforeAll, describe } from "vitest";
 import {
   type LogExpectation,

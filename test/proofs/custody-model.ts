@@ -1,5 +1,5 @@
 // A model of the custody contract: which slots are allocated, and what a successor must recover.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect } from "vitest";
 import { Custody, custodyBytes, MAX_CUSTODY_FRAME_BYTES } from "../../mailbox/custody.ts";
 import {

@@ -1,5 +1,5 @@
 // Random groups of entries for a conflict log, and random queries.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Append, ConflictLog } from "../../api/services/conflict-log.ts";
 import { conflict, resolved } from "./conflict-log-contract.ts";
 

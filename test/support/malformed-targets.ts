@@ -5,7 +5,7 @@ import type { IncomingMessage } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { COMMANDS } from "../../console/cli/commands.ts";
 import { readConfig } from "../../console/cli/start/config.ts";
 import { checkArguments, isServedRemotely } from "../../console/command/command.ts";

@@ -2,7 +2,7 @@
 // memory growth.
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { malformedTargets, type Target } from "./malformed-targets.ts";
 import { randomOf } from "./mesh.ts";
 import { ReachedCode } from "./reached-code.ts";

@@ -1,5 +1,5 @@
 // Frames whose content reveals corruption, and rings that start at any position.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect } from "vitest";
 import { FRAME_LENGTH, FRAME_TYPE, FrameKind } from "../../mailbox/frame.ts";
 import { RING_ACCEPTED, RING_HEAD, RING_TAIL } from "../../mailbox/layout.ts";

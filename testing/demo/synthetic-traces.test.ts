@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { assert, describe, test } from "vitest";
 import { QUANTILE_LEVELS, SERVERLESS_STREAMS } from "./serverless-table.ts";
 import {

@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm, truncate, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync, gzipSync } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
 import { plainRows } from "./plain-trace-rows.ts";
 import { MAX_ROWS, TraceFileError } from "./trace-csv.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { assert, beforeAll, describe, test } from "vitest";
 import { EVIDENCE_FORMAT, type Evidence } from "../../api/services/trust-types.ts";
 import { EvidenceTap, NOW_MS, TrustLanes } from "../../test/support/trust-lanes.ts";

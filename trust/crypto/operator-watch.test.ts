@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 import type { ActKind, Operator, OperatorAct } from "../../api/services/trust-types.ts";
 import { OperatorWatch, SESSION_MS } from "./operator-watch.ts";

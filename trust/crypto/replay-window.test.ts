@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { assert, test } from "vitest";
 import { ReplayWindow } from "./replay-window.ts";
 

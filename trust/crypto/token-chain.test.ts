@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { assert, describe, test } from "vitest";
 import { TOKEN_LIFETIME_MS } from "../../api/services/trust-types.ts";
 import { MAX_TOKEN_LINKS } from "./capability-token.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { assert, test } from "vitest";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { journalBytes, journalRing } from "../../../actors/thread/journal-memory.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { assert, describe, test } from "vitest";
 import { NumberedEntries } from "./numbered-entries.ts";
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { assert, test } from "vitest";
 import { DoneIds, type LinkFrame, LinkReceiver, LinkSender } from "./link.ts";
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { assert, expect, test } from "vitest";
 import type { WordMemory } from "../../../mailbox/copy.ts";
 import {

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { assert, beforeEach, describe, expect, test } from "vitest";
 import { NodeTrust } from "../../../trust/authority/node-trust.ts";
 import { RevokedRows } from "../../../trust/authority/revoked-rows.ts";
