@@ -22,8 +22,8 @@ const EACH: TestProjectInlineConfiguration["test"] = {
   pool: "forks",
   // The built package is plain JavaScript, so let Node load it: that matches real use and is faster than the runner.
   server: { deps: { external: [/\/dist\//] } },
-  // Keeps transformed modules by their content, so that each further run, shard or Node does not transform them again.
-  experimental: { fsModuleCache: true },
+  // Keeps transformed modules by their content, so that each further run or shard does not transform them again.
+  fsModuleCache: true,
   setupFiles: ["test/support/property-seed.ts"],
   // Some tests take 40 s on two slow cores.
   testTimeout: 120_000,

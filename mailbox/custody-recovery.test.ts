@@ -47,13 +47,13 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
 );
 
 describe("the successor of a thread that died at any point", () => {
-  test("recovers exactly what the contract promises, generation after generation", () => {
+  test("recovers exactly what the contract promises, generation after generation", async () => {
     const generation = fc.record({
       operations: fc.array(operation, { minLength: 1, maxLength: 40, size: "max" }),
       deaths: fc.array(fc.double({ min: 0, max: 1, noNaN: true }), { minLength: 1, maxLength: 3 }),
       probeBytes: fc.constantFrom(2_000, 8_000, 30_000, MAX_CUSTODY_FRAME_BYTES),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(generation, { minLength: 2, maxLength: 4 }), (generations) => {
         let memory = newMemory();
         let custody = new Custody(memory);

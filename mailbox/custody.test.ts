@@ -23,7 +23,7 @@ import {
 import { FULL } from "./ring.ts";
 
 describe("custody slots", () => {
-  test("are allocated whole, never overlap, and are refused only when custody is full", () => {
+  test("are allocated whole, never overlap, and are refused only when custody is full", async () => {
     const step = fc.oneof(
       fc.record({
         kind: fc.constant("allocate" as const),
@@ -34,7 +34,7 @@ describe("custody slots", () => {
       fc.record({ kind: fc.constant("free" as const), which: fc.nat(), count: fc.nat(60) }),
     );
     let full = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
         const memory = newMemory();
         const custody = new Custody(memory);
@@ -147,9 +147,9 @@ describe("custody slots", () => {
     expect(again).toEqual([slots[0], slots[1], FULL]);
   });
 
-  test("allocated together are contiguous, however earlier ones were freed", () => {
+  test("allocated together are contiguous, however earlier ones were freed", async () => {
     const order = fc.shuffledSubarray([...Array(1_500).keys()], { minLength: 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(order, (ended) => {
         const custody = new Custody(newMemory());
         const slots = Array.from({ length: 1_500 }, () => custody.allocate(400, false));

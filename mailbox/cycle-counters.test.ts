@@ -13,8 +13,8 @@ function newControl(): Float64Array {
   return new Float64Array(CONTROL_WORDS / 2);
 }
 
-test("the successor of a thread that died at any point resumes counting from the last commit", () => {
-  fc.assert(
+test("the successor of a thread that died at any point resumes counting from the last commit", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(20), { maxLength: 12 }), fc.nat(COUNT_COUNT), (cycles, partly) => {
       const control = newControl();
       let ledger = new CycleCounters(control);

@@ -94,8 +94,8 @@ function expectSafe(words: Int32Array): void {
 }
 
 describe("the header of a frame", () => {
-  test("returns kind, priority, trinary state and flags", () => {
-    fc.assert(
+  test("returns kind, priority, trinary state and flags", async () => {
+    await fc.assert(
       fc.property(
         fc.nat(255),
         fc.nat(3),
@@ -112,8 +112,8 @@ describe("the header of a frame", () => {
     );
   });
 
-  test("passes when it is valid", () => {
-    fc.assert(
+  test("passes when it is valid", async () => {
+    await fc.assert(
       fc.property(header, (valid) => {
         const words = write(valid);
         expect(frameFault(words, AT, ROWS)).toBeUndefined();
@@ -123,7 +123,7 @@ describe("the header of a frame", () => {
     );
   });
 
-  test("never leads a reader outside the frame or the registry, however it is corrupted", () => {
+  test("never leads a reader outside the frame or the registry, however it is corrupted", async () => {
     const change = fc.record({
       word: fc.nat(15),
       how: fc.constantFrom("set" as const, "flip" as const),
@@ -131,7 +131,7 @@ describe("the header of a frame", () => {
       bit: fc.nat(31),
     });
     const found = { passed: 0, refused: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(header, fc.array(change, { minLength: 1, maxLength: 5 }), (valid, changes) => {
         const words = write(valid);
         for (const { word, how, value, bit } of changes) {

@@ -165,7 +165,7 @@ describe("the crossbar", () => {
 });
 
 describe("a batch", () => {
-  test("holds the frames claimed between two publications, in order, whichever claims were aborted", () => {
+  test("holds the frames claimed between two publications, in order, whichever claims were aborted", async () => {
     const step = fc.oneof(
       {
         weight: 5,
@@ -191,7 +191,7 @@ describe("a batch", () => {
         }),
       },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 150 }), (steps) => {
         const { lanes } = crossbar();
         let epoch = 1;
@@ -351,8 +351,8 @@ describe("the successor of a dead sender", () => {
 });
 
 describe("lane sizes", () => {
-  test("are rings that hold four of the longest frames, for any number of threads", () => {
-    fc.assert(
+  test("are rings that hold four of the longest frames, for any number of threads", async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 300 }),
         fc.integer({ min: 64, max: 300_000 }),

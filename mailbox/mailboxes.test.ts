@@ -33,9 +33,9 @@ const command = fc.oneof(
   },
 );
 
-test("each agent has four queues, read highest priority first, for any sequence of operations", () => {
+test("each agent has four queues, read highest priority first, for any sequence of operations", async () => {
   let most = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(command, { maxLength: 60 }), (commands) => {
       const depth = new Int32Array(AGENTS);
       const heldBytes = new Int32Array(AGENTS);

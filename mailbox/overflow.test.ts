@@ -16,8 +16,8 @@ test("an empty mailbox accepts any message, or an oversized one could never be d
   expect(hasRoom(bounds, 1, 64, 5000)).toBe(false);
 });
 
-test("a mailbox filled to capacity never exceeds its limits, except by one large message", () => {
-  fc.assert(
+test("a mailbox filled to capacity never exceeds its limits, except by one large message", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 64, max: 1500 })), (messages) => {
       let depth = 0;
       let held = 0;

@@ -105,8 +105,8 @@ function storesOf(memory: SharedArrayBuffer, ring: Ring, act: () => void): Share
 }
 
 describe("a successor of a dead consumer", () => {
-  test("gets the unaccepted frame and all later ones, but no earlier one, wherever the consumer died", () => {
-    fc.assert(
+  test("gets the unaccepted frame and all later ones, but no earlier one, wherever the consumer died", async () => {
+    await fc.assert(
       fc.property(position, fc.integer({ min: 1, max: 12 }), fc.nat(), (start, count, pick) => {
         const memory = memoryAt(start);
         const producer = ringOf(memory);

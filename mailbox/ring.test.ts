@@ -96,8 +96,8 @@ const command = fc.oneof(
 );
 
 describe("a ring against an array queue", () => {
-  test("claims, aborts, publishes, drains and recovers like the queue, at every index position", () => {
-    fc.assert(
+  test("claims, aborts, publishes, drains and recovers like the queue, at every index position", async () => {
+    await fc.assert(
       fc.property(position, fc.array(command, { maxLength: 120 }), (start, commands) => {
         const memory = memoryAt(start);
         const model = new Model(start);
@@ -170,8 +170,8 @@ describe("a ring against an array queue", () => {
     );
   });
 
-  test("every frame of up to half the ring fits an empty ring, wherever the last one ended", () => {
-    fc.assert(
+  test("every frame of up to half the ring fits an empty ring, wherever the last one ended", async () => {
+    await fc.assert(
       fc.property(position, fc.integer({ min: 1, max: CAPACITY / 2 }), (start, bytes) => {
         const ring = ringOf(memoryAt(start));
         expect(bytes).toBeLessThanOrEqual(ring.maxFrameBytes);
@@ -349,9 +349,9 @@ describe("a ring whose length words are corrupt", () => {
     fc.constantFrom(0x7fffffff, 0x7fffffc1, -0x80000000, CAPACITY, CAPACITY + 1),
   );
 
-  test("its reader never leaves the published range, is notified, and can continue", () => {
+  test("its reader never leaves the published range, is notified, and can continue", async () => {
     let heard = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(
         position,
         fc.array(frameBytes, { minLength: 1, maxLength: 12 }),
@@ -387,8 +387,8 @@ describe("a ring whose length words are corrupt", () => {
     expect(heard).toBeGreaterThan(0);
   });
 
-  test("a corrupt tail does not lead its reader out of range either", () => {
-    fc.assert(
+  test("a corrupt tail does not lead its reader out of range either", async () => {
+    await fc.assert(
       fc.property(fc.integer(), fc.integer(), hostileLength, (head, tail, length) => {
         const memory = memoryAt(head);
         const words = new Int32Array(memory);

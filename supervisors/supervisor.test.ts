@@ -71,10 +71,10 @@ describe("a supervisor", () => {
     }
   });
 
-  test("counts each child's restarts within the window, like a plain list", () => {
+  test("counts each child's restarts within the window, like a plain list", async () => {
     const failure = fc.tuple(fc.integer({ min: 0, max: 1 }), fc.integer({ min: 0, max: 400 }));
     const failures = fc.array(failure, { maxLength: 60, size: "max" });
-    fc.assert(
+    await fc.assert(
       fc.property(failures, fc.integer({ min: 0, max: 6 }), (all, maxRestarts) => {
         const intensity = { maxRestarts, withinMs: 1_000 };
         const supervisor = supervisorOf("permanent", { intensity });
@@ -129,7 +129,7 @@ describe("a supervisor", () => {
     expect(supervisor.decide(1, "shutdown", 0).children).toEqual([]);
   });
 
-  test("keeps decisions in order and each child in exactly one state, for any sequence of events", () => {
+  test("keeps decisions in order and each child in exactly one state, for any sequence of events", async () => {
     const event = fc.record({
       child: fc.integer({ min: 0, max: 5 }),
       reason: fc.constantFrom<ExitReason>("normal", "shutdown", "failed"),
@@ -137,7 +137,7 @@ describe("a supervisor", () => {
     });
     const strategy = fc.constantFrom<RestartStrategy>("one-for-one", "one-for-all", "rest-for-one");
     const type = fc.constantFrom<RestartType>("permanent", "transient", "temporary");
-    fc.assert(
+    await fc.assert(
       fc.property(type, strategy, fc.array(event), (kind, chosen, events) => {
         const supervisor = supervisorOf(kind, { strategy: chosen }, 6);
         const running = new Set([0, 1, 2, 3, 4, 5]);

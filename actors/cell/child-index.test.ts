@@ -2,9 +2,9 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ChildIndex } from "./child-index.ts";
 
-test("a parent's children are those it spawned that have not left, youngest first", () => {
+test("a parent's children are those it spawned that have not left, youngest first", async () => {
   const step = fc.record({ parent: fc.integer({ min: 0, max: 3 }), child: fc.nat(19) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 100 }), (steps) => {
       const siblings = new ChildIndex(100, 120);
       const parents = new Map<number, number>();

@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { TimerWheel } from "./timer-wheel.ts";
 
-test("every timer fires once, not before it is due and at the first advance after, unless cancelled", () => {
+test("every timer fires once, not before it is due and at the first advance after, unless cancelled", async () => {
   const command = fc.oneof(
     fc.record({
       kind: fc.constant("schedule" as const),
@@ -11,7 +11,7 @@ test("every timer fires once, not before it is due and at the first advance afte
     fc.record({ kind: fc.constant("advance" as const), by: fc.integer({ min: 0, max: 9_000 }) }),
     fc.record({ kind: fc.constant("cancel" as const), which: fc.nat(50) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(command, { maxLength: 200 }), (commands) => {
       let now = 1_000_000.5;
       const wheel = new TimerWheel(now);
@@ -96,12 +96,12 @@ test("fires no more than asked for, in order, and the rest at the next call", ()
   expect(wheel.size).toBe(0);
 });
 
-test("after a pause, existing timers fire that much later, and timers scheduled meanwhile fire on time", () => {
+test("after a pause, existing timers fire that much later, and timers scheduled meanwhile fire on time", async () => {
   const steps = fc.array(fc.tuple(fc.integer({ min: 0, max: 12_000 }), fc.boolean()), {
     maxLength: 60,
   });
   const times = fc.tuple(fc.integer({ min: 0, max: 9000 }), fc.constantFrom(1, 4));
-  fc.assert(
+  await fc.assert(
     fc.property(steps, times, fc.boolean(), (timers, [stoodMs, ticksPerMs], shift) => {
       const startMs = 5000.25;
       const wheel = new TimerWheel(startMs, ticksPerMs);

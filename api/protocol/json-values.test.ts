@@ -6,7 +6,7 @@ import { encodeValue, ValueDecoder } from "./json-values.ts";
 const decode = (text, maxSize = 1e6) => new ValueDecoder(20, maxSize).decode(JSON.parse(text));
 const copy = (value) => decode(encodeValue(value, 20));
 
-test("any value arrives as structuredClone copies it", () => {
+test("any value arrives as structuredClone copies it", async () => {
   const values = fc.anything({
     withBigInt: true,
     withBoxedValues: true,
@@ -18,7 +18,7 @@ test("any value arrives as structuredClone copies it", () => {
     maxDepth: 4,
     key: fc.constantFrom("$", "__proto__", "toJSON", "1", "a", ""),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(values, (value) => void expect(copy(value)).toStrictEqual(structuredClone(value))),
     { numRuns: 1000 },
   );

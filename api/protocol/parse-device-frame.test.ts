@@ -61,7 +61,7 @@ test("limits nesting, not counting brackets in strings", () => {
   expect(parse({ ...VALID[4], value: `"${"[".repeat(500)}` })).toHaveLength(1);
 });
 
-test("fuzz: frames with fields replaced by any value", () => {
+test("fuzz: frames with fields replaced by any value", async () => {
   const changed = fc
     .constantFrom(...VALID)
     .chain((frame) =>
@@ -72,12 +72,12 @@ test("fuzz: frames with fields replaced by any value", () => {
         )
         .map(([field, value]) => bytesOf({ ...frame, [field]: value })),
     );
-  const accepted = fc.sample(changed, 2000).filter(isAccepted).length;
+  const accepted = (await fc.sample(changed, 2000)).filter(isAccepted).length;
   expect(accepted).toBeGreaterThan(100);
   expect(accepted).toBeLessThan(1600);
 });
 
-test("fuzz: frames with bytes changed, cut off or random", () => {
+test("fuzz: frames with bytes changed, cut off or random", async () => {
   const edits = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 3 });
   const damaged = fc
     .tuple(
@@ -91,11 +91,11 @@ test("fuzz: frames with bytes changed, cut off or random", () => {
       return bytes.subarray(0, length);
     });
   expect(
-    fc.sample(fc.oneof(damaged, damaged, fc.uint8Array()), 4000).filter(isAccepted).length,
+    (await fc.sample(fc.oneof(damaged, damaged, fc.uint8Array()), 4000)).filter(isAccepted).length,
   ).toBeGreaterThan(10);
 });
 
-test("fuzz: a heartbeat is accepted only with finite stamps and all its records", () => {
+test("fuzz: a heartbeat is accepted only with finite stamps and all its records", async () => {
   const records = fc.array(
     fc.record({ agent: fc.nat(), processingMs: fc.float(), queueDepth: fc.nat() }),
   );
@@ -115,7 +115,7 @@ test("fuzz: a heartbeat is accepted only with finite stamps and all its records"
       else expect(check).toThrow(FrameError);
     },
   );
-  fc.assert(property, { numRuns: 1000 });
+  await fc.assert(property, { numRuns: 1000 });
 });
 
 test("a value that cannot be read fails only its own frame", () => {

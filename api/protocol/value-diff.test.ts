@@ -28,7 +28,7 @@ function textOf(given: unknown): string {
   return isPlain ? `Object${textOf(Object.entries(given))}` : encodeValue(given, 9);
 }
 
-test("the edits between any two values make the second of the first, and change neither", () => {
+test("the edits between any two values make the second of the first, and change neither", async () => {
   const property = fc.property(value, value, (old, next) => {
     const [before, after] = [textOf(old), textOf(next)];
     const edits = diffValues(old, next);
@@ -39,7 +39,7 @@ test("the edits between any two values make the second of the first, and change 
     expect(edits.length === 0).toBe(before === after);
     expect(diffValues(next, structuredClone(next))).toEqual([]);
   });
-  fc.assert(property, { numRuns: 2000 });
+  await fc.assert(property, { numRuns: 2000 });
 });
 
 test("text that grows at its end is the added part, unless that splits a character", () => {

@@ -99,8 +99,8 @@ describe("durations", () => {
     null,
   ]);
 
-  test("any number of milliseconds in range is read back", () => {
-    fc.assert(
+  test("any number of milliseconds in range is read back", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: DAY_MS }), (ms) => type.parse(`${ms}ms`) === ms),
     );
   });

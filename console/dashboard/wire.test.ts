@@ -24,8 +24,8 @@ const pair = fc
   });
 
 describe("frames of cells", () => {
-  test("update a page from its previous state to the current one", () => {
-    fc.assert(
+  test("update a page from its previous state to the current one", async () => {
+    await fc.assert(
       fc.property(pair, fc.nat(0xffff_fffe), ({ before, after }, sequence) => {
         const frame = encodeFrame(2, sequence + 1, after, before);
         assert.equal(frame[1], 2);

@@ -4,9 +4,9 @@ import { ClockOffset } from "./clock-offset.ts";
 
 const ms = (max: number): fc.Arbitrary<number> => fc.double({ min: 0, max, noNaN: true });
 
-test("the true offset is within the bound, however asymmetric the latency", () => {
+test("the true offset is within the bound, however asymmetric the latency", async () => {
   const exchange = fc.record({ there: ms(500), work: ms(100), back: ms(500) });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.double({ min: -1e6, max: 1e6, noNaN: true }),
       fc.array(exchange, { minLength: 1, maxLength: 30 }),

@@ -34,8 +34,8 @@ const texts = fc.array(fc.string({ minLength: 1 }), { minLength: 2, maxLength: 3
 const place = fc.nat({ max: 1000 });
 
 describe("a chain", () => {
-  test("verifies when untouched, and when it has grown since its anchor", () => {
-    fc.assert(
+  test("verifies when untouched, and when it has grown since its anchor", async () => {
+    await fc.assert(
       fc.property(texts, place, (all, at) => {
         const { rows, head } = chainOf(all);
         assert.isUndefined(faultOf(rows, head));
@@ -45,8 +45,8 @@ describe("a chain", () => {
     );
   });
 
-  test("detects any bit that was flipped in a text or a hash", () => {
-    fc.assert(
+  test("detects any bit that was flipped in a text or a hash", async () => {
+    await fc.assert(
       fc.property(texts, place, place, fc.boolean(), (all, at, letter, inHash) => {
         const { rows, head } = chainOf(all);
         const row = rows[at % rows.length];
@@ -60,8 +60,8 @@ describe("a chain", () => {
     );
   });
 
-  test("detects any removed entry, at the end too", () => {
-    fc.assert(
+  test("detects any removed entry, at the end too", async () => {
+    await fc.assert(
       fc.property(texts, place, (all, at) => {
         const { rows, head } = chainOf(all);
         rows.splice(at % rows.length, 1);
@@ -70,8 +70,8 @@ describe("a chain", () => {
     );
   });
 
-  test("detects truncation of any length", () => {
-    fc.assert(
+  test("detects truncation of any length", async () => {
+    await fc.assert(
       fc.property(texts, place, (all, at) => {
         const { rows, head } = chainOf(all);
         assert.match(faultOf(rows.slice(0, at % rows.length), head) ?? "", /truncated/);
@@ -79,8 +79,8 @@ describe("a chain", () => {
     );
   });
 
-  test("detects entries that were swapped, renumbered or not", () => {
-    fc.assert(
+  test("detects entries that were swapped, renumbered or not", async () => {
+    await fc.assert(
       fc.property(texts, place, place, fc.boolean(), (all, one, other, renumber) => {
         const { rows, head } = chainOf(all);
         const a = one % rows.length;
@@ -96,8 +96,8 @@ describe("a chain", () => {
     );
   });
 
-  test("detects an entry that was forged together with its own hash", () => {
-    fc.assert(
+  test("detects an entry that was forged together with its own hash", async () => {
+    await fc.assert(
       fc.property(texts, place, (all, at) => {
         const { rows, head } = chainOf(all);
         const forged = at % (rows.length - 1);

@@ -22,8 +22,8 @@ const value = fc.letrec((tie) => ({
   ),
 })).value;
 
-test("values round-trip", () => {
-  fc.assert(
+test("values round-trip", async () => {
+  await fc.assert(
     fc.property(value, (written) => {
       assert.deepEqual(readValue(writeValue(written)), written);
     }),

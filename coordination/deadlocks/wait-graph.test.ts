@@ -122,9 +122,9 @@ describe("the wait graph", () => {
     expect(graph.findCycle(0, 1)).toBeUndefined();
   });
 
-  test("terminates on a garbage buffer, as a reader might see in a race", () => {
-    fc.assert(
-      fc.property(fc.infiniteStream(fc.integer()), fc.boolean(), (words, isSmall) => {
+  test("terminates on a garbage buffer, as a reader might see in a race", async () => {
+    await fc.assert(
+      fc.property(fc.iterator(fc.integer()), fc.boolean(), (words, isSmall) => {
         const { buffer, graphs } = threeThreads();
         const view = new Int32Array(buffer);
         for (let word = 0; word < view.length; word++) {
@@ -138,14 +138,14 @@ describe("the wait graph", () => {
     );
   });
 
-  test("agrees with a plain graph over any sequence of events", () => {
+  test("agrees with a plain graph over any sequence of events", async () => {
     const actor = fc.integer({ min: 0, max: ROWS - 1 });
     const event = fc.record({
       kind: fc.constantFrom("ask", "ask", "over", "settle"),
       asker: actor,
       target: actor,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(event, { maxLength: 60 }), (events) => {
         const { graphs } = threeThreads();
         const waits: { asker: number; target: number; edge: number; stands: boolean }[] = [];

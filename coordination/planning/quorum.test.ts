@@ -129,8 +129,8 @@ describe("for any counts and thresholds", () => {
     maxTransitRate: rate,
   });
 
-  test("it proceeds exactly when enough are ready and few enough in conflict", () => {
-    fc.assert(
+  test("it proceeds exactly when enough are ready and few enough in conflict", async () => {
+    await fc.assert(
       fc.property(counts, thresholds, (counted, limits) => {
         const { achieved, decision } = decideQuorum(counted, limits);
         const { addressed, ready, conflict } = counted;
@@ -142,8 +142,8 @@ describe("for any counts and thresholds", () => {
     );
   });
 
-  test("every agent is counted once, and confidence is between 0 and 1", () => {
-    fc.assert(
+  test("every agent is counted once, and confidence is between 0 and 1", async () => {
+    await fc.assert(
       fc.property(counts, thresholds, (counted, limits) => {
         const result = decideQuorum(counted, limits);
         const { readyCount, conflictCount, transitCount } = result;
@@ -154,8 +154,8 @@ describe("for any counts and thresholds", () => {
     );
   });
 
-  test("one more READY out of transit never loses a quorum", () => {
-    fc.assert(
+  test("one more READY out of transit never loses a quorum", async () => {
+    await fc.assert(
       fc.property(counts, thresholds, (counted, limits) => {
         fc.pre(counted.ready + counted.conflict < counted.addressed);
         const before = decideQuorum(counted, limits);
@@ -166,8 +166,8 @@ describe("for any counts and thresholds", () => {
     );
   });
 
-  test("it waits only while an agent is in transit", () => {
-    fc.assert(
+  test("it waits only while an agent is in transit", async () => {
+    await fc.assert(
       fc.property(counts, thresholds, (counted, limits) => {
         fc.pre(counted.ready + counted.conflict === counted.addressed);
         expect(decideQuorum(counted, limits).decision).not.toBe("WAIT");

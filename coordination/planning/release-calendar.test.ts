@@ -15,12 +15,12 @@ test("long work begins when it is due, and the next such work ends before it", (
   expect([0, 1, 2].map(() => calendar.reserve(1000, 200, 0, NO_TIME))).toEqual([1000, 800, 600]);
 });
 
-test("a thread that follows the calendar begins no send more than three slots late", () => {
+test("a thread that follows the calendar begins no send more than three slots late", async () => {
   const send = fc.record({
     dueMs: fc.integer({ min: 2000, max: 2400 }),
     workMs: fc.constantFrom(0.01, 0.3, 1, 2),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(send, { maxLength: 600, size: "max" }), (sends) => {
       const calendar = new ReleaseCalendar();
       const planned = sends.map((each) => ({

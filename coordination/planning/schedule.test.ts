@@ -34,10 +34,10 @@ describe("the lead time for a share of the agents", () => {
     ]);
   });
 
-  test("agrees with sorting, for any lead times and any number of them", () => {
+  test("agrees with sorting, for any lead times and any number of them", async () => {
     const lead = fc.oneof(fc.nat(20), fc.double({ min: 0, max: 1e6, noNaN: true }));
     const leads = fc.array(lead, { minLength: 1, maxLength: 300, size: "max" });
-    fc.assert(
+    await fc.assert(
       fc.property(leads, probability, (all, part) => {
         const place = agentsFor(part, all.length) - 1;
         const expected = place < 0 ? 0 : all.toSorted((a, b) => a - b)[place];
@@ -92,8 +92,8 @@ describe("agents for a share", () => {
     expect(agentsFor(part, agents)).toBe(expected);
   });
 
-  test("are enough, and one fewer would not be", () => {
-    fc.assert(
+  test("are enough, and one fewer would not be", async () => {
+    await fc.assert(
       fc.property(probability, fc.integer({ min: 1, max: 100_000 }), (part, agents) => {
         const needed = agentsFor(part, agents);
         expect(needed / agents).toBeGreaterThanOrEqual(part - 1e-8);
@@ -124,10 +124,10 @@ describe("the probability of a quorum", () => {
     expect(quorumProbability(new Float64Array(1000).fill(1), 1000)).toBe(1);
   });
 
-  test("is exact for few agents", () => {
+  test("is exact for few agents", async () => {
     const random = fc.oneof(probability, fc.constantFrom(0, 1, 0.5, 0.95));
     const chances = fc.array(random, { maxLength: 60, size: "max" });
-    fc.assert(
+    await fc.assert(
       fc.property(chances, fc.nat(62), (probabilities, needed) => {
         const found = quorumProbability(probabilities, needed);
         expect(Math.abs(found - (exactly(probabilities)[needed] ?? 0))).toBeLessThan(1e-12);

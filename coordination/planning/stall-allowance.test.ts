@@ -16,12 +16,12 @@ test("the allowance grows while too many are late, shrinks while fewer are, and 
   expect(allowance.ms).toBe(50);
 });
 
-test("the late share converges to the target under any kind of stall", () => {
+test("the late share converges to the target under any kind of stall", async () => {
   const stalls = fc.array(fc.double({ min: 0, max: 30, noNaN: true }), {
     minLength: 20,
     maxLength: 20,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(stalls, (kinds) => {
       const allowance = new StallAllowance();
       let late = 0;

@@ -43,8 +43,8 @@ describe.each(PREDICTOR_KINDS)("any predictor (%s)", (kind) => {
   const create = (buffer?: ArrayBufferLike): Predictor =>
     createPredictor({ agents: 3, classes: "B", kind, ...(buffer && { buffer }) });
 
-  test("a higher confidence never gives a shorter lead time, and all are finite and at least 0", () => {
-    fc.assert(
+  test("a higher confidence never gives a shorter lead time, and all are finite and at least 0", async () => {
+    await fc.assert(
       fc.property(fc.array(delay, { maxLength: 120 }), (delays) => {
         const found = leads(fed(create(), 0, delays));
         for (const [at, lead] of found.entries()) {
@@ -55,8 +55,8 @@ describe.each(PREDICTOR_KINDS)("any predictor (%s)", (kind) => {
     );
   });
 
-  test("the probability of being READY rises with the available time, from 0 to nearly 1", () => {
-    fc.assert(
+  test("the probability of being READY rises with the available time, from 0 to nearly 1", async () => {
+    await fc.assert(
       fc.property(fc.array(delay, { minLength: 1, maxLength: 60 }), (delays) => {
         const predictor = fed(create(), 0, delays);
         let last = 0;
@@ -71,8 +71,8 @@ describe.each(PREDICTOR_KINDS)("any predictor (%s)", (kind) => {
     );
   });
 
-  test("invalid times, weights and queued work are ignored", () => {
-    fc.assert(
+  test("invalid times, weights and queued work are ignored", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(anyNumber, anyNumber, anyNumber), { maxLength: 40 }),
         (calls) => {

@@ -32,8 +32,8 @@ describe("quantiles", () => {
       for (const q of [0, 0.5, 1]) expect(of(value).quantile(q)).toBe(value);
   });
 
-  test("of any values are within 1.6 % of the value with that rank", () => {
-    fc.assert(
+  test("of any values are within 1.6 % of the value with that rank", async () => {
+    await fc.assert(
       fc.property(durations, fc.double({ min: 0, max: 1, noNaN: true }), (values, q) => {
         const sorted = values.toSorted((a, b) => a - b);
         const exact = sorted[Math.max(0, Math.ceil(q * values.length) - 1)];
@@ -43,8 +43,8 @@ describe("quantiles", () => {
     );
   });
 
-  test("rise with the share", () => {
-    fc.assert(
+  test("rise with the share", async () => {
+    await fc.assert(
       fc.property(durations, (values) => {
         const histogram = of(...values);
         const found = [0, 0.1, 0.5, 0.9, 0.99, 1].map((q) => histogram.quantile(q));
@@ -70,8 +70,8 @@ describe("the share within a time", () => {
     expect(histogram.shareWithin(Number.POSITIVE_INFINITY)).toBe(1);
   });
 
-  test("is off by the values of one bucket at most, and rises with the time", () => {
-    fc.assert(
+  test("is off by the values of one bucket at most, and rises with the time", async () => {
+    await fc.assert(
       fc.property(durations, duration, (values, ms) => {
         const histogram = of(...values);
         const below = values.filter((value) => value < Math.max(0, ms * 0.968 - 0.0079)).length;
@@ -101,8 +101,8 @@ describe("exact statistics", () => {
 });
 
 describe("merging", () => {
-  test("two histograms give the histogram of both", () => {
-    fc.assert(
+  test("two histograms give the histogram of both", async () => {
+    await fc.assert(
       fc.property(durations, durations, (left, right) => {
         const merged = of(...left);
         merged.merge(of(...right));
@@ -132,8 +132,8 @@ describe("merging", () => {
 });
 
 describe("as JSON", () => {
-  test("round-trips", () => {
-    fc.assert(
+  test("round-trips", async () => {
+    await fc.assert(
       fc.property(fc.array(duration), (values) => {
         const json = JSON.stringify(of(...values));
         expect(JSON.stringify(Histogram.fromJSON(JSON.parse(json)))).toBe(json);
@@ -175,8 +175,8 @@ describe("counts below bounds", () => {
   // Each is a multiple of a 32nd of the power of two below it, where a bucket ends.
   const BOUNDS = [1, 2.5, 5, 10, 25, 50, 100, 200, 400, 800, 1_600, 3_200, 6_400];
 
-  test("are exact where a bucket ends, and never fall as values are added", () => {
-    fc.assert(
+  test("are exact where a bucket ends, and never fall as values are added", async () => {
+    await fc.assert(
       fc.property(durations, (values) => {
         const histogram = new Histogram();
         let before = BOUNDS.map(() => 0);

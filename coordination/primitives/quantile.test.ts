@@ -50,9 +50,9 @@ describe("95th percentile", () => {
     expect(p95InPlace(Float64Array.from(values))).toBeCloseTo(expected, 9);
   });
 
-  test("computed from the few largest values equals that of all values", () => {
+  test("computed from the few largest values equals that of all values", async () => {
     const values = fc.array(fc.integer({ min: 0, max: 1_000 }), { maxLength: 300 });
-    fc.assert(
+    await fc.assert(
       fc.property(values, (some) => {
         const top = [...some].sort((left, right) => right - left).slice(0, p95Needs(some.length));
         expect(p95OfTop(Float64Array.from(top), some.length)).toBe(

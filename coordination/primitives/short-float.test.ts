@@ -2,9 +2,9 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { decodeShort, encodeShort } from "./short-float.ts";
 
-test("codes sort like their values, and lose less than a thousandth", () => {
+test("codes sort like their values, and lose less than a thousandth", async () => {
   const time = fc.double({ min: -1e7, max: 1e7, noNaN: true });
-  fc.assert(
+  await fc.assert(
     fc.property(time, time, (a, b) => {
       if (a <= b) expect(encodeShort(a)).toBeLessThanOrEqual(encodeShort(b));
       expect(Math.abs(decodeShort(encodeShort(a)) - a)).toBeLessThanOrEqual(

@@ -27,8 +27,8 @@ test("spans that are too old or in the future are not listed, even if not yet re
   expect(slots.until(1000)).toEqual([]);
 });
 
-test("every event in the recent spans is counted once, in any arrival order", () => {
-  fc.assert(
+test("every event in the recent spans is counted once, in any arrival order", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(100)), (times) => {
       const slots = counting();
       for (const time of times) {

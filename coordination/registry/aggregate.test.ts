@@ -75,13 +75,13 @@ describe("a cluster's aggregate", () => {
     });
   });
 
-  test("agrees with a plain computation for any states and times", () => {
+  test("agrees with a plain computation for any states and times", async () => {
     const agent = fc.record({
       state: fc.constantFrom(NOT_STARTED, STOPPED, ACTIVE, DEGRADED, OFFLINE, QUARANTINED),
       latency: fc.double({ min: 0, max: 2_000, noNaN: true }),
       reliability: fc.double({ min: 0, max: 1, noNaN: true }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(agent, { minLength: 30, maxLength: 30 }), (agents) => {
         for (const [row, { state, latency, reliability }] of agents.entries()) {
           registry.state[row] = state;

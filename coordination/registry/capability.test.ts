@@ -11,10 +11,10 @@ import { createRegistry, registryBytes } from "./registry.ts";
 const names = Array.from({ length: 64 }, (_, bit) => `can-${bit}`);
 
 describe("capability table", () => {
-  test("what is written to a row is read back, for any set of 64 names", () => {
+  test("what is written to a row is read back, for any set of 64 names", async () => {
     const table = createCapabilityTable(names);
     const registry = createRegistry(new ArrayBuffer(registryBytes(1)), 1);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.subarray(names), (some) => {
         setCapabilities(registry, 0, table, some);
         expect(capabilitiesOf(registry, 0, table)).toEqual(some);

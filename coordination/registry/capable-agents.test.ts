@@ -29,11 +29,11 @@ test("finds agents and spawned children, but not supervisors", () => {
   ]);
 });
 
-test("agrees with a full scan after every change", () => {
+test("agrees with a full scan after every change", async () => {
   const registry = empty();
   const index = new CapableAgents(registry, topology);
   const change = fc.record({ row: fc.nat(5), low: fc.nat(), high: fc.nat() });
-  fc.assert(
+  await fc.assert(
     fc.property(change, fc.nat(63), ({ row, low, high }, bit) => {
       const same = registry.capabilitiesLow[row] === low && registry.capabilitiesHigh[row] === high;
       registry.capabilitiesLow[row] = low;

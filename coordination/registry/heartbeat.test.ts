@@ -43,11 +43,11 @@ describe("the impedance score", () => {
     expect(computeScore(registry, 0)).toBeCloseTo(800, 6);
   });
 
-  test("is never lowered by a failure, and stays within 0 and 1000", () => {
+  test("is never lowered by a failure, and stays within 0 and 1000", async () => {
     const ms = fc.double({ min: 0, max: 1e9, noNaN: true });
     const share = fc.double({ min: 0, max: 1, noNaN: true });
     const depth = fc.integer({ min: 0, max: 1_000_000 });
-    fc.assert(
+    await fc.assert(
       fc.property(ms, ms, depth, share, share, (latency, processing, queued, one, other) => {
         registry.latencyMs[0] = latency;
         registry.processingMs[0] = processing;

@@ -72,9 +72,9 @@ describe("the profile of an agent", () => {
     expect(registry.processingMs[0]).toBeCloseTo(after, 1);
   });
 
-  test("follows a large change within five samples, whatever noise comes before it", () => {
+  test("follows a large change within five samples, whatever noise comes before it", async () => {
     const noise = fc.array(fc.integer({ min: 0, max: 100 }), { minLength: 1, maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(noise, (before) => {
         seedProfile(registry, 0, 0);
         for (const ms of [...before, 900, 900, 900, 900, 900]) observeProcessing(registry, 0, ms);
@@ -97,13 +97,13 @@ describe("the profile of an agent", () => {
     expect(registry.latencySpreadMs[0]).toBeLessThan(0.01);
   });
 
-  test("stays between the smallest and the largest sample", () => {
+  test("stays between the smallest and the largest sample", async () => {
     const microseconds = fc.oneof(fc.integer({ min: 0, max: 9 }), fc.integer({ min: 0, max: 1e9 }));
     const samples = fc.array(
       microseconds.map((us) => us / 1_000),
       { minLength: 1 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(samples, (all) => {
         seedProfile(registry, 1, 0);
         for (const ms of all) observeLatency(registry, 1, ms);

@@ -42,9 +42,9 @@ describe("routing over the mesh", () => {
     expect(findBestAgents(registry, topology, 0, 0)).toEqual([]);
   });
 
-  test("agrees with a full sort, for any scores", () => {
+  test("agrees with a full sort, for any scores", async () => {
     const scores = fc.array(fc.integer({ min: 0, max: 30 }), { minLength: 40, maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(scores, fc.integer({ min: 0, max: 45 }), (all, count) => {
         registry.state.fill(0, topology.agents);
         for (const [row, score] of all.entries()) registry.latencyMs[row] = score;

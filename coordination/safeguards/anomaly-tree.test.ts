@@ -61,13 +61,13 @@ test("each finding is reported once, and again after an operator has lifted it",
   expect(cluster()).toEqual(["agent 0", "agent 1", "agent 2", "cluster 0"]);
 });
 
-test("no cluster or sector is reported with fewer anomalous agents than its threshold", () => {
+test("no cluster or sector is reported with fewer anomalous agents than its threshold", async () => {
   const anomaly = fc.record({
     agent: fc.integer({ min: -5, max: topology.agents + 5 }),
     strong: fc.boolean(),
     afterMs: fc.integer({ min: 0, max: 40_000 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anomaly, { maxLength: 200 }), (anomalies) => {
       const tree = new AnomalyTree(topology);
       const rogue = new Map<number, number>();

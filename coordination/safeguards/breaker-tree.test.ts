@@ -137,14 +137,14 @@ describe("breaker tree", () => {
     expect(tree.list().every((place) => tree.circuit(place).state === "HALF_OPEN")).toBe(true);
   });
 
-  test("after any sequence, exactly the circuits that are not closed are listed, and the mesh follows its sectors", () => {
+  test("after any sequence, exactly the circuits that are not closed are listed, and the mesh follows its sectors", async () => {
     const step = fc.record({
       act: fc.constantFrom("fail", "trip", "reset", "tick", "answer"),
       sector: fc.nat(11),
       ok: fc.boolean(),
       waitMs: fc.nat(20_000),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
         changes = [];
         probes = [];

@@ -202,11 +202,11 @@ describe("circuit", () => {
     expect(seen.size).toBe(Object.values(LEGAL).flatMap(Object.keys).length);
   });
 
-  test("matches the reference model for any timing", () => {
+  test("matches the reference model for any timing", async () => {
     const step = fc.tuple(fc.constantFrom(...COMMANDS), fc.integer({ min: 0, max: 40_000 }));
     // Failures in quick succession. Without them a limit of five is rarely exceeded.
     const burst = fc.tuple(fc.constant<Command>("fail"), fc.integer({ min: 0, max: 9_000 }));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(0, 1, 5, 10, 50),
         fc.array(fc.oneof(step, burst), { maxLength: 120 }),

@@ -20,8 +20,8 @@ test.each([
   expect(said(...answers)).toEqual(blamed);
 });
 
-test("honest agents are never blamed while two thirds are honest, however the others lie", () => {
-  fc.assert(
+test("honest agents are never blamed while two thirds are honest, however the others lie", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.constantFrom("x", "y", "z"), { maxLength: 10 }),
       fc.nat(30),

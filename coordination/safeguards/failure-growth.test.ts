@@ -36,8 +36,8 @@ describe("failure growth", () => {
     expect(told).toBe(2);
   });
 
-  test("is always detected when failures double each window, and never when they do not", () => {
-    fc.assert(
+  test("is always detected when failures double each window, and never when they do not", async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 3, max: 40 }),
         fc.integer({ min: 20, max: 50 }),

@@ -74,14 +74,14 @@ describe("flood gate", () => {
     expect(gate.usual).toBeGreaterThanOrEqual(10);
   });
 
-  test("a higher priority is always admitted when a lower one is", () => {
+  test("a higher priority is always admitted when a lower one is", async () => {
     const message = fc.tuple(
       fc.nat(99),
       fc.nat(99),
       fc.nat(50),
       fc.double({ min: 0, max: 1, noNaN: true }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(message, { maxLength: 300 }), (messages) => {
         const gates = [0, 1, 2].map(() => new FloodGate(100, 10, 10, MIN_USUAL));
         let nowMs = 0;

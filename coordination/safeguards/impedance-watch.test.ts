@@ -117,14 +117,14 @@ describe("agents that shift their self-reports together", () => {
     }
   });
 
-  test("are never reported in greater numbers than the window contained, for any counts", () => {
+  test("are never reported in greater numbers than the window contained, for any counts", async () => {
     const step = fc.record({
       afterMs: fc.integer({ min: 0, max: 30_000 }),
       cluster: fc.nat(19),
       reports: fc.nat(50),
       faster: fc.nat(50),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
         const watch = new ImpedanceWatch(topology.clusters);
         const counts = countsOf();

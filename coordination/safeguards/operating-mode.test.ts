@@ -56,8 +56,8 @@ describe("operating mode", () => {
     expect(watch.mode).toBe("EMERGENCY");
   });
 
-  test("a count that oscillates around a threshold changes the mode once", () => {
-    fc.assert(
+  test("a count that oscillates around a threshold changes the mode once", async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(28_500, 24_000, 18_000, 9_000),
         fc.array(

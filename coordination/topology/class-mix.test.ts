@@ -21,8 +21,8 @@ describe("class mix", () => {
     expect(classCounts(10)).toEqual([3, 3, 2, 1, 1, 0]);
   });
 
-  test("counts sum to the total and stay within one of their share", () => {
-    fc.assert(
+  test("counts sum to the total and stay within one of their share", async () => {
+    await fc.assert(
       fc.property(sixShares, fc.integer({ min: 0, max: 100_000 }), (shares, total) => {
         const counts = classCounts(total, shares);
         const weights = Object.values(shares);
@@ -35,9 +35,9 @@ describe("class mix", () => {
     );
   });
 
-  test("every agent is assigned one class, and each class gets its count", () => {
+  test("every agent is assigned one class, and each class gets its count", async () => {
     const size = fc.integer({ min: 1, max: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(size, size, size, sixShares, (sectors, clusters, agents, shares) => {
         const counts = classCounts(sectors * clusters * agents, shares);
         const dealt = [0, 0, 0, 0, 0, 0];

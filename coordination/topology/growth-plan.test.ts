@@ -60,8 +60,8 @@ describe("growth", () => {
   });
 });
 
-test("growing and then shrinking by the same number restores the original agents", () => {
-  fc.assert(
+test("growing and then shrinking by the same number restores the original agents", async () => {
+  await fc.assert(
     fc.property(
       fc.record({
         sectors: fc.integer({ min: 1, max: 4 }),
@@ -69,7 +69,7 @@ test("growing and then shrinking by the same number restores the original agents
         agentsPerCluster: fc.integer({ min: 1, max: 4 }),
         growth: fc.integer({ min: 0, max: 30 }),
       }),
-      fc.infiniteStream(fc.boolean()),
+      fc.iterator(fc.boolean()),
       fc.integer({ min: 1, max: 40 }),
       fc.boolean(),
       (options, coin, count, isPart) => {

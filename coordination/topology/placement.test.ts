@@ -4,8 +4,8 @@ import { placeIndices, placeSectors, sectorsOfWorker, spawnRangeOfWorker } from 
 import { createTopology, parentOf } from "./topology.ts";
 
 describe("placement", () => {
-  test("whole sectors are placed in order and evenly", () => {
-    fc.assert(
+  test("whole sectors are placed in order and evenly", async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 300 }),
         fc.integer({ min: 1, max: 255 }),

@@ -29,8 +29,8 @@ describe("topology", () => {
     expect(Object.isFrozen(topology)).toBe(true);
   });
 
-  test("the index ranges of the actor kinds are contiguous", () => {
-    fc.assert(
+  test("the index ranges of the actor kinds are contiguous", async () => {
+    await fc.assert(
       fc.property(topologies, (topology) => {
         const counts = { agent: 0, lead: 0, coordinator: 0, orchestrator: 0, spawned: 0 };
         for (let index = 0; index < topology.rows; index++) counts[kindOf(topology, index)]++;
@@ -45,8 +45,8 @@ describe("topology", () => {
     );
   });
 
-  test("an agent's position can be derived from its index", () => {
-    fc.assert(
+  test("an agent's position can be derived from its index", async () => {
+    await fc.assert(
       fc.property(topologies, (topology) => {
         let expected = 0;
         for (let sector = 0; sector < topology.sectors; sector++) {
@@ -66,8 +66,8 @@ describe("topology", () => {
     );
   });
 
-  test("every agent is three hops below the orchestrator", () => {
-    fc.assert(
+  test("every agent is three hops below the orchestrator", async () => {
+    await fc.assert(
       fc.property(topologies, (topology) => {
         const agent = topology.agents - 1;
         const lead = parentOf(topology, agent);

@@ -54,10 +54,10 @@ function plain(value: unknown): unknown {
 }
 
 describe("a payload", () => {
-  test("round-trips, whatever it contains", () => {
+  test("round-trips, whatever it contains", async () => {
     const sender = new PayloadCodec();
     const receiver = new PayloadCodec();
-    fc.assert(
+    await fc.assert(
       fc.property(value, (sent) => {
         expect(plain(through(sender, receiver, sent))).toEqual(plain(sent));
       }),
@@ -102,11 +102,11 @@ describe("a payload", () => {
       expect(through(codec, codec, { array })).toEqual({ array: Buffer.from(array.buffer) });
   });
 
-  test("round-trips even if another codec on the thread packs in between", () => {
+  test("round-trips even if another codec on the thread packs in between", async () => {
     const codecs = [new PayloadCodec(), new PayloadCodec()];
     const stranger = new Packr();
     const kept: [Buffer, Buffer][] = [];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(1), fc.nat(20_000), value)), (steps) => {
         for (const [which, length, sent] of steps) {
           const message = { sent, fill: "y".repeat(length) };
@@ -232,7 +232,7 @@ describe("hostile bytes", () => {
     expect(through(codec, codec, "well")).toBe("well");
   });
 
-  test("of any kind give a value or an error, and never corrupt the next payload", () => {
+  test("of any kind give a value or an error, and never corrupt the next payload", async () => {
     const codec = new PayloadCodec();
     const length = codec.encode(sample);
     const whole = codec.bytes.slice(0, length);
@@ -244,7 +244,7 @@ describe("hostile bytes", () => {
         return bytes;
       });
     let refused = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(mutated, fc.uint8Array({ maxLength: 300 })), (bytes) => {
         try {
           decodeBytes(codec, bytes);

@@ -22,9 +22,9 @@ function written(codec: PayloadCodec, value: unknown): Uint8Array {
 }
 
 describe("a self-describing message", () => {
-  test("is readable by any codec, whatever was written and read before it", () => {
+  test("is readable by any codec, whatever was written and read before it", async () => {
     const table = { read: () => [["id"], ["text", "id"]], replace: () => false };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(message, { maxLength: 60 }), (messages) => {
         const sender = new PayloadCodec();
         const readers = [new PayloadCodec(), new PayloadCodec(table)];

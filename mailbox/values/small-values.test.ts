@@ -58,9 +58,9 @@ const { small } = fc.letrec((tie) => ({
 }));
 
 describe("small values", () => {
-  test("are written as msgpackr writes them, and read back equal", () => {
+  test("are written as msgpackr writes them, and read back equal", async () => {
     const { writer, packr, read } = parts(SHAPES);
-    fc.assert(
+    await fc.assert(
       fc.property(small, (value) => {
         const length = writer.write(value);
         const bytes = writer.bytes.slice(0, length);
@@ -115,7 +115,7 @@ describe("small values", () => {
     expect(writer.write({ t: `${text}\ufffd` })).not.toBe(NOT_SMALL);
   });
 
-  test("may be long, and have any well-formed text and dates", () => {
+  test("may be long, and have any well-formed text and dates", async () => {
     const { writer, packr } = parts(SHAPES);
     const keyed = createPackr(NO_SHAPES);
     const text = fc
@@ -134,7 +134,7 @@ describe("small values", () => {
       text,
       ms.map((time) => new Date(time)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(item, { maxLength: 10 }), text, (t, key) => {
         const bytes = writer.bytes.slice(0, writer.write({ t }));
         expect(Buffer.compare(bytes, packr.pack({ t }))).toBe(0);
@@ -157,7 +157,7 @@ describe("small values", () => {
       }
   });
 
-  test("may be a short Buffer, a declared tuple, or an object with inline keys", () => {
+  test("may be a short Buffer, a declared tuple, or an object with inline keys", async () => {
     const { writer, packr } = parts(SHAPES);
     const written = (length: number) => packr.unpack(Buffer.from(writer.bytes.slice(0, length)));
     expect(written(writer.write(Buffer.from("abc")))).toEqual(Buffer.from("abc"));
@@ -171,7 +171,7 @@ describe("small values", () => {
       expect(writer.write(shared)).toBe(NOT_SMALL);
     }
     const key = fc.oneof(fc.constantFrom("__proto__", "__keys__", "constructor"), fc.string());
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(key, small), { maxLength: 4 }), (entries) => {
         const value = Object.fromEntries(entries);
         const length = writer.writeKeyed(value);
@@ -246,12 +246,12 @@ describe("small values", () => {
     }
   });
 
-  test("are read from any bytes as msgpackr reads them, or not at all", () => {
+  test("are read from any bytes as msgpackr reads them, or not at all", async () => {
     const { packr, read } = parts(SHAPES);
     const markers = [0x40, 0x41, 0x43, 0x5f, 0x92, 0xa1, 0xcb, 0xcd, 0xd4, 0xd9, 0xdc, 0, 1, 2];
     const byte = fc.oneof(fc.nat(255), fc.constantFrom(...markers));
     let readable = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(byte, { maxLength: 6 }), (list) => {
         const value = read(Uint8Array.from(list));
         if (value === UNREAD) return;
@@ -263,13 +263,13 @@ describe("small values", () => {
     expect(readable).toBeGreaterThan(100);
   });
 
-  test("with inline keys are read as msgpackr reads them, or not at all", () => {
+  test("with inline keys are read as msgpackr reads them, or not at all", async () => {
     const { packr } = parts([]);
     const reader = new SmallReader();
     const special = fc.constantFrom("__proto__", "__keys__", "constructor", "_id", "7", 7, null);
     const value = fc.oneof(fc.integer(), fc.string(), fc.array(fc.boolean()));
     let readable = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.oneof(special, fc.string()), value)), (entries) => {
         const members = entries.flat().map((member) => Buffer.from(packr.pack(member)));
         const bytes = Buffer.concat([Buffer.of(0xde, 0, entries.length), ...members]);
@@ -285,10 +285,10 @@ describe("small values", () => {
     expect(readable).toBeGreaterThan(50);
   });
 
-  test("may have any text as a key", () => {
+  test("may have any text as a key", async () => {
     const code = ['"}; throw 1; ({"', "\\", "\u2028", "`", "*/", "constructor", "__proto__"];
     const key = fc.oneof(fc.constantFrom(...code), fc.string({ unit: "binary", maxLength: 8 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uniqueArray(key, { maxLength: 4 }), (keys) => {
         const value = Object.fromEntries(keys.map((name, i) => [name, i]));
         const copy = copied(codecs(), value) as object;
@@ -322,11 +322,11 @@ describe("small values", () => {
   });
 });
 
-test("nested states have msgpackr's bytes, so that an unchanged stored state stays unchanged", () => {
+test("nested states have msgpackr's bytes, so that an unchanged stored state stays unchanged", async () => {
   const writer = new SmallWriter();
   const general = createPackr(NO_SHAPES);
   let small = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.json({ maxDepth: 3 }), fc.nat(300), (text, n) => {
       const state = { list: [n, {}], nested: JSON.parse(text) };
       const length = writer.writeKeyed(state);

@@ -87,7 +87,7 @@ describe("edge cases", () => {
 });
 
 describe("mode exact", () => {
-  test("carries what structuredClone does, and forwarding changes nothing more", () => {
+  test("carries what structuredClone does, and forwarding changes nothing more", async () => {
     const anything = fc.anything({
       withBigInt: true,
       withBoxedValues: true,
@@ -105,7 +105,7 @@ describe("mode exact", () => {
       expect(isDeepStrictEqual(copy, structuredClone(value))).toBe(true);
       expectKept("forward", copy);
     });
-    fc.assert(property, { numRuns: 300, seed: 1 });
+    await fc.assert(property, { numRuns: 300, seed: 1 });
   });
 
   test.each([

@@ -2,13 +2,13 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { TicketBook } from "./ticket-book.ts";
 
-test("a book that was read from its text knows the same calls, and books the next one alike", () => {
+test("a book that was read from its text knows the same calls, and books the next one alike", async () => {
   const call = fc.record({
     session: fc.constantFrom("a", "b", "é one-way"),
     unsettled: fc.nat(3),
     pauseMs: fc.constantFrom(0, 1000, 3_600_000),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(call, { minLength: 1, maxLength: 30 }), (calls) => {
       const book = new TicketBook();
       const tickets = [];
@@ -33,9 +33,9 @@ test("a book that was read from its text knows the same calls, and books the nex
   );
 });
 
-test("every unsettled call is found in its row, in whatever order the calls arrived", () => {
+test("every unsettled call is found in its row, in whatever order the calls arrived", async () => {
   const numbers = Array.from({ length: 20 }, (_, i) => i + 1);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.shuffledSubarray(numbers), fc.constantFrom("", "1: "), (order, packed) => {
       const book = new TicketBook();
       const rows = new Map();

@@ -10,9 +10,9 @@ const agent = (version, bytes) => ({
   tickets: `é${version}`,
 });
 
-test("an entry is taken once, and is the latest that was put", () => {
+test("an entry is taken once, and is the latest that was put", async () => {
   const step = fc.tuple(fc.nat(200), fc.option(fc.integer({ min: 1, max: 8000 }), { freq: 3 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 400, maxLength: 600 }), (steps) => {
       const cache = new RecordCache(MIB / 2 + 20_000);
       const latest = new Map();

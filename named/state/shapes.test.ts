@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { copyFlat } from "./shapes.ts";
 
-test("copies any keys in their order, before and after its trie is full", () => {
+test("copies any keys in their order, before and after its trie is full", async () => {
   const key = fc.oneof(
     fc.constantFrom("a", "7", "__proto__", '"]};throw 1;//', "\u2028"),
     fc.string(),
@@ -17,7 +17,7 @@ test("copies any keys in their order, before and after its trie is full", () => 
     expect(copy).not.toBe(state);
     expect(Object.entries(copy)).toEqual(Object.entries(state));
   });
-  fc.assert(property, { numRuns: 1000 });
+  await fc.assert(property, { numRuns: 1000 });
 });
 
 test("leaves other objects to the codec", () => {

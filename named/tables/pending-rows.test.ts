@@ -3,9 +3,9 @@ import { expect, test } from "vitest";
 import { KEEP_ROWS } from "../stores/row-writes.ts";
 import { PendingRows } from "./pending-rows.ts";
 
-test("a write stays until the store has its revision", () => {
+test("a write stays until the store has its revision", async () => {
   const commit = fc.record({ keys: fc.subarray(["a", "b", "c"]), lag: fc.option(fc.nat(4)) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(commit, { maxLength: 30 }), (commits) => {
       const rows = new PendingRows(KEEP_ROWS, 0);
       let expected = new Map();

@@ -134,21 +134,21 @@ function written(cut: Cut): Buffer {
 }
 
 describe("the encoding of a frozen mesh", () => {
-  test("round-trips", () => {
-    fc.assert(
+  test("round-trips", async () => {
+    await fc.assert(
       fc.property(cuts, (cut) => {
         expect(decodeCut(written(cut))).toEqual(cut);
       }),
     );
   });
 
-  test("is rejected when any byte is flipped, or it is truncated or extended", () => {
+  test("is rejected when any byte is flipped, or it is truncated or extended", async () => {
     const cut = cutOf(
       [snapshotOf(3, { total: 5 })],
       [messageTo(4, 1, { id: 7 }), messageTo(4, 2, undefined, { payload: undefined })],
     );
     const whole = written(cut);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(whole.length - 1), fc.integer({ min: 1, max: 255 }), (at, flip) => {
         const torn = Buffer.from(whole);
         torn[at] ^= flip;

@@ -121,9 +121,9 @@ test("comes to rest if what it has to rewrite is mostly outcomes and shapes", ()
   expect(foundIn(harness.files).operations[77]).toHaveLength(3000);
 });
 
-test("the live bytes of each segment are those of its live entries, after any entries", () => {
+test("the live bytes of each segment are those of its live entries, after any entries", async () => {
   const step = fc.tuple(fc.nat(9), fc.integer({ min: 1, max: 4 }), fc.nat(3000));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const harness = new JournalHarness(undefined, SEGMENT_BYTES);
       for (const [kind, n, bytes] of steps) {

@@ -136,11 +136,11 @@ describe("a corrupted journal", () => {
     }
   });
 
-  test("either reports an error or recovers less, but never more", () => {
+  test("either reports an error or recovers less, but never more", async () => {
     const { files, found } = threeBatches();
     const whole = files.read(FIRST);
     const known = new Set(found.flatMap(({ messages }) => messages));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.nat(whole.length - 1), fc.nat(255)), { minLength: 1, maxLength: 8 }),
         fc.nat(whole.length),
@@ -282,7 +282,7 @@ describe("the writer", () => {
   });
 });
 
-test("a reader agrees with a model for any input, at every moment and across restarts", () => {
+test("a reader agrees with a model for any input, at every moment and across restarts", async () => {
   const step = fc.oneof(
     fc.record({ do: fc.constant("accept" as const), thread: fc.nat(1), length: fc.nat(300) }),
     fc.record({ do: fc.constant("done" as const), thread: fc.nat(1), which: fc.nat(20) }),
@@ -300,7 +300,7 @@ test("a reader agrees with a model for any input, at every moment and across res
     fc.record({ do: fc.constant("restart" as const) }),
     fc.record({ do: fc.constant("trouble" as const), at: fc.nat(6), half: fc.boolean() }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
       let harness = new JournalHarness(undefined, 1024);
       let sequence = 0;

@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { SequenceMap } from "./sequence-map.ts";
 
-test("behaves like a Map, also after it was cloned, and keeps no empty page", () => {
+test("behaves like a Map, also after it was cloned, and keeps no empty page", async () => {
   const steps = fc.array(fc.tuple(fc.boolean(), fc.nat(100), fc.nat(3)), { size: "large" });
   const run = (changes) => {
     const model = new Map();
@@ -21,7 +21,7 @@ test("behaves like a Map, also after it was cloned, and keeps no empty page", ()
     for (const sequence of model.keys()) clone.take(sequence);
     expect(clone.pages.size).toBe(0);
   };
-  fc.assert(fc.property(steps, run));
+  await fc.assert(fc.property(steps, run));
 });
 
 test("gives its memory back as it empties, and keeps the remaining values in order", () => {

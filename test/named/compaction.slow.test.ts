@@ -45,7 +45,7 @@ test("the store serves writes and dumps during a compaction, and keeps them", as
   const [sqlite, memory] = stores;
   await Promise.all(stores.map(fill));
   const change = fc.tuple(fc.constantFrom(...NAMES), fc.nat(ROWS), fc.nat(99));
-  const changes = fc.sample(change, {
+  const changes = await fc.sample(change, {
     numRuns: 5000,
     seed: Number(process.env.SEED ?? 1),
     unbiased: true,

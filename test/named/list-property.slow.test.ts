@@ -126,9 +126,9 @@ test("every list ends on what a fresh find gives, never goes back, and shows not
   expect(Math.min(...Object.values(counts))).toBeGreaterThan(10);
 }, 600_000);
 
-test("a worker's index of lists finds exactly those that an agent's fields meet", () => {
+test("a worker's index of lists finds exactly those that an agent's fields meet", async () => {
   const lists = fc.array(fc.tuple(where, fc.boolean()), { maxLength: 40 });
-  fc.assert(
+  await fc.assert(
     fc.property(lists, fc.record({ owner, rank }), (given, fields) => {
       const index = new WhereIndex();
       const all = given.map(([each, stays], id) => ({ id, stays, conditions: parseWhere(each) }));

@@ -112,7 +112,9 @@ test("random agents are equal after an export and an import into an empty mesh",
     notes: rows,
     calls: fc.array(call, { maxLength: 14 }),
   });
-  const agents = [...new Map(fc.sample(agent, 100).map((each) => [each.key, each])).values()];
+  const agents = [
+    ...new Map((await fc.sample(agent, 100)).map((each) => [each.key, each])).values(),
+  ];
   const [source, running] = [
     await openMesh({ kinds, dataDir: newDirectory() }),
     await openMesh({ kinds }),

@@ -10,9 +10,9 @@ import { ROOT } from "../support/project.ts";
 const GROUPS = [{ workers: 1 }, { workers: 2 }, { workers: 3 }];
 const bash = (...args) => spawnSync("bash", args, { cwd: ROOT, encoding: "utf8" });
 
-test("each job is in one shard, and no two shards differ by more than the longest job", () => {
+test("each job is in one shard, and no two shards differ by more than the longest job", async () => {
   const job = fc.record({ group: fc.constantFrom(...GROUPS), seconds: fc.nat(300) });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(job, { minLength: 1, size: "large" }),
       fc.integer({ min: 1, max: 12 }),

@@ -35,12 +35,12 @@ export function ringContract(
       expect(drained(create(CAPACITY).ring)).toEqual([]);
     });
 
-    test("frames come out in the order and with the content that they went in", () => {
+    test("frames come out in the order and with the content that they went in", async () => {
       const step = fc.oneof(
         fc.record({ bytes: fc.integer({ min: 1, max: 600 }) }),
         fc.record({ limit: fc.nat(8), take: fc.nat(8) }),
       );
-      fc.assert(
+      await fc.assert(
         fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
           const { ring } = create(CAPACITY);
           const queue: Uint8Array[] = [];

@@ -56,8 +56,8 @@ describe("the serverless table", () => {
 });
 
 describe("draws", () => {
-  test("stay between the smallest and the largest quantile", () => {
-    fc.assert(
+  test("stay between the smallest and the largest quantile", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.double({ min: 0, max: 1e6, noNaN: true }), { minLength: 3, maxLength: 3 }),
         fc.nat(1_000),
@@ -120,8 +120,8 @@ describe("hash32", () => {
     for (const count of counts) assert.approximately(count, 1_000, 150);
   });
 
-  test("deterministically gives an integer below 2^32", () => {
-    fc.assert(
+  test("deterministically gives an integer below 2^32", async () => {
+    await fc.assert(
       fc.property(fc.nat(2 ** 31), fc.nat(), (value, salt) => {
         const hash = hash32(value, salt);
         assert.isTrue(Number.isInteger(hash) && hash >= 0 && hash < 2 ** 32);

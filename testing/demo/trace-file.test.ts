@@ -118,10 +118,10 @@ describe("a file in the format", () => {
     assert.deepEqual([...series.rttMs], texts.map(Number).map(Math.fround));
   });
 
-  test("whatever is written in the format is read back", () => {
+  test("whatever is written in the format is read back", async () => {
     const value = fc.option(fc.double({ min: 0, max: 1e9, noNaN: true }), { nil: undefined });
     const row = fc.record({ rtt: fc.double({ min: 0, max: 1e9, noNaN: true }), weight: value });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.array(row, { minLength: 1 }), { minLength: 1 }), (streams) => {
         const rows = streams.flatMap((stream, index) =>
           stream.map(({ rtt, weight }) => `s${index},B,,${rtt},,${weight ?? ""},,`),
@@ -143,9 +143,9 @@ describe("a file in the format", () => {
     );
   });
 
-  test("any text either parses or gives the parser's own error", () => {
+  test("any text either parses or gives the parser's own error", async () => {
     const text = fc.array(fc.constantFrom(...'aA1.,;"# \n\r-e'.split("")), { maxLength: 80 });
-    fc.assert(
+    await fc.assert(
       fc.property(text, (characters) => {
         try {
           parseTrace("some.csv.gz", Buffer.from(`${HEADER}\n${characters.join("")}`));

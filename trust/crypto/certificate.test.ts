@@ -159,7 +159,7 @@ describe("a certificate chain", () => {
     }
   });
 
-  test("bytes mutated at random are refused, and nothing throws", () => {
+  test("bytes mutated at random are refused, and nothing throws", async () => {
     const seed = Number(process.env.SEED ?? 1);
     const mutation = fc.record({
       place: fc.nat(3),
@@ -175,10 +175,10 @@ describe("a certificate chain", () => {
       const whole = Buffer.compare(bent, CHAIN[place]) === 0;
       return (check(chain) === "holds") === whole;
     });
-    fc.assert(law, { seed, numRuns: 1_000 });
+    await fc.assert(law, { seed, numRuns: 1_000 });
   });
 
-  test("certificates round-trip, and have one canonical encoding", () => {
+  test("certificates round-trip, and have one canonical encoding", async () => {
     const seed = Number(process.env.SEED ?? 1);
     const bodies = fc.record({
       kind: fc.constantFrom<CertificateKind>("root", "sector", "conductor", "session"),
@@ -203,7 +203,7 @@ describe("a certificate chain", () => {
       const again = issueCertificate(read, ROOT);
       return Buffer.compare(bytes, again) === 0 && read.serial === written.serial;
     });
-    fc.assert(law, { seed, numRuns: 200 });
+    await fc.assert(law, { seed, numRuns: 200 });
   });
 
   test("a field that does not fit is named when encoding", () => {

@@ -77,9 +77,9 @@ describe("evidence", () => {
       assert.equal(fault({ ...honest, lane }), "signature");
   });
 
-  test("from a file with arbitrary content is rejected without a crash", () => {
+  test("from a file with arbitrary content is rejected without a crash", async () => {
     const seed = Number(process.env.SEED ?? 1);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.anything(), (value) => fault(value) !== "holds"),
       { seed, numRuns: 500 },
     );
@@ -91,7 +91,7 @@ describe("evidence", () => {
       const mixed = { ...honest, ...some };
       return Object.keys(some).length === 0 || fault(mixed) !== "holds" || same(mixed, honest);
     });
-    fc.assert(law, { seed, numRuns: 500 });
+    await fc.assert(law, { seed, numRuns: 500 });
   });
 
   test("is vouched for only by the sender's own identity, unexpired and unrevoked", () => {

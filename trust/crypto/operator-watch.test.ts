@@ -106,8 +106,8 @@ describe("an operator's baseline", () => {
     expect(storm(new OperatorWatch(kept), 250)).toContain("rate");
   });
 
-  test("is empty when the saved data is invalid", () => {
-    fc.assert(
+  test("is empty when the saved data is invalid", async () => {
+    await fc.assert(
       fc.property(fc.jsonValue(), (junk) => {
         const again = new OperatorWatch([["ada", junk as never]]);
         expect(storm(again, 25).filter(Boolean)).toHaveLength(5);
@@ -259,7 +259,7 @@ test("many actions by the owner at the console are reported but freeze nothing, 
   expect(alarmOf("revoke")).toBe(true);
 });
 
-test("after a review an operator's counts reset, and other operators are unaffected", () => {
+test("after a review an operator's counts reset, and other operators are unaffected", async () => {
   const anyAct = fc.record({
     kind: fc.constantFrom(...KINDS),
     name: fc.constantFrom("ada", "bob"),
@@ -267,7 +267,7 @@ test("after a review an operator's counts reset, and other operators are unaffec
     share: fc.double({ min: 0, max: 1, noNaN: true }),
     afterMs: fc.integer({ min: 0, max: 5000 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyAct, { maxLength: 300 }), (acts) => {
       const both = new OperatorWatch();
       const alone = new OperatorWatch();

@@ -2,8 +2,8 @@ import * as fc from "fast-check";
 import { assert, test } from "vitest";
 import { ReplayWindow } from "./replay-window.ts";
 
-test("each number is accepted once, in any order, and none that is 1,024 behind", () => {
-  fc.assert(
+test("each number is accepted once, in any order, and none that is 1,024 behind", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.oneof(fc.integer({ min: 1, max: 5_000 }), fc.integer({ min: 1, max: 40 })), {
         maxLength: 300,

@@ -166,7 +166,7 @@ describe("a capability token", () => {
     }
   });
 
-  test("no chain of attenuations ever widens", () => {
+  test("no chain of attenuations ever widens", async () => {
     const names = ["a", "b", "c", "d", "e"];
     const step = fc.record({
       capabilities: fc.subarray(names, { minLength: 1 }),
@@ -178,7 +178,7 @@ describe("a capability token", () => {
     });
     const steps = fc.array(step, { minLength: 1, maxLength: MAX_TOKEN_LINKS });
     let held = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (grants) => {
         let token: Uint8Array | undefined;
         let bound = grants[0];

@@ -52,9 +52,9 @@ describe("a verification budget", () => {
     assert.equal(budget.state(nowMs + 10), "open");
   });
 
-  test("limits failures per unit of time, whatever a peer does", () => {
+  test("limits failures per unit of time, whatever a peer does", async () => {
     const step = fc.record({ passedMs: fc.nat(50), fails: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 400 }), (steps) => {
         const budget = new VerificationBudget();
         let failures = 0;

@@ -52,8 +52,8 @@ const step = fc.oneof(
   fc.constant("look" as const),
 );
 
-test("a turn's messages are sent only after the turn is on disk, once each and in sender order", () => {
-  fc.assert(
+test("a turn's messages are sent only after the turn is on disk, once each and in sender order", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 80, size: "max" }), (steps) => {
       const node = gateway();
       const sent: { readonly sender: number; readonly onDiskAt: number }[] = [];

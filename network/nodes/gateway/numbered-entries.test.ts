@@ -11,8 +11,8 @@ const step = fc.oneof(
 );
 
 describe("numbered entries", () => {
-  test("match the contents and order of a Map", () => {
-    fc.assert(
+  test("match the contents and order of a Map", async () => {
+    await fc.assert(
       fc.property(fc.array(step), (steps) => {
         const entries = new NumberedEntries(() => ({ of: 0 }));
         const map = new Map<number, { of: number }>();

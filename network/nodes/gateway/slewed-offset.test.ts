@@ -2,9 +2,9 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { SlewedOffset } from "./slewed-offset.ts";
 
-test("messages keep the order of their times, however the measured offset varies", () => {
+test("messages keep the order of their times, however the measured offset varies", async () => {
   const message = fc.record({ afterMs: fc.integer({ min: 1, max: 5 }), measuredMs: fc.nat(500) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(message), (messages) => {
       const offset = new SlewedOffset();
       let sentMs = 1000;

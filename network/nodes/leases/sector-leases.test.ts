@@ -229,12 +229,12 @@ describe("sector leases", () => {
     assert.equal(empty.records.size, 2 + 7);
   });
 
-  test("records overwritten by an outsider are rewritten, and no lease changes holder", () => {
+  test("records overwritten by an outsider are rewritten, and no lease changes holder", async () => {
     const seed = Number(process.env.SEED ?? 1);
     process.stdout.write(`seed ${seed}\n`);
     const keys = ["node.a", "node.b", "node.x", "orchestrator", "sector.1", "sector.4", "sector.6"];
     const fault = fc.record({ key: fc.constantFrom(...keys), atMs: fc.nat({ max: 4_000 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fault, { maxLength: 30 }), fc.nat(99), (faults, loss) => {
         const bucket = new Bucket();
         const nodes = [new Node("a", 6, 0, 2), new Node("b", 6, 777, 2)];
@@ -347,7 +347,7 @@ describe("sector leases", () => {
       assert.notMatch(writesAt(nowMs).join(" "), /sector/);
   });
 
-  test("under partitions, pauses, kills and data loss, each epoch has one holder, as does each lease afterwards", () => {
+  test("under partitions, pauses, kills and data loss, each epoch has one holder, as does each lease afterwards", async () => {
     const seed = Number(process.env.SEED ?? 1);
     process.stdout.write(`seed ${seed}\n`);
     const fault = fc.record({
@@ -356,7 +356,7 @@ describe("sector leases", () => {
       atMs: fc.integer({ min: 0, max: 8_000 }),
       forMs: fc.integer({ min: 100, max: 4_000 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fault, { maxLength: 8 }),
         fc.array(fc.integer({ min: 0, max: 99 }), { minLength: 8, maxLength: 64 }),

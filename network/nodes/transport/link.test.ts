@@ -2,8 +2,8 @@ import * as fc from "fast-check";
 import { assert, test } from "vitest";
 import { DoneIds, type LinkFrame, LinkReceiver, LinkSender } from "./link.ts";
 
-test("each payload arrives once and in order over a network that drops, duplicates and reorders", () => {
-  fc.assert(
+test("each payload arrives once and in order over a network that drops, duplicates and reorders", async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 60 }),
       fc.array(fc.integer({ min: 0, max: 9 }), { minLength: 50, maxLength: 400 }),

@@ -74,9 +74,9 @@ function read(block: MessageBlock): (Message | string)[] {
   return all;
 }
 
-test("the other node reads the written messages in order, whatever the buffer held before", () => {
+test("the other node reads the written messages in order, whatever the buffer held before", async () => {
   const [here, there] = [new MessageBlock(), new MessageBlock()];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(message, { maxLength: 80, size: "max" }), (messages) => {
       here.clear();
       for (const one of messages) write(here, one);
@@ -86,13 +86,13 @@ test("the other node reads the written messages in order, whatever the buffer he
   );
 });
 
-test("invalid or truncated bytes are never read past their end", () => {
+test("invalid or truncated bytes are never read past their end", async () => {
   const [here, there] = [new MessageBlock(), new MessageBlock()];
   const cut = fc.record({
     messages: fc.array(message, { minLength: 1 }),
     share: fc.double({ min: 0, max: 0.99, noNaN: true }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(cut, fc.uint8Array({ maxLength: 500 }), ({ messages, share }, noise) => {
       here.clear();
       for (const one of messages) write(here, one);

@@ -8,10 +8,10 @@ interface OnItsWay {
   readonly packet: LinkPacket<number[]>;
 }
 
-test("two nodes receive every message once and in order despite dropped and duplicated packets", () => {
+test("two nodes receive every message once and in order despite dropped and duplicated packets", async () => {
   const seed = Number(process.env.SEED ?? 1);
   process.stdout.write(`seed ${seed}\n`);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.integer({ min: 0, max: 99 }), { minLength: 16, maxLength: 128 }),
       fc.integer({ min: 0, max: 60 }),

@@ -181,13 +181,13 @@ describe("messages between nodes", () => {
     assert.deepEqual([b.heard, late.heard], [["pay 1", "pay 2"], ["pay 2"]]);
   });
 
-  test("with arbitrary content are rejected without harm", () => {
+  test("with arbitrary content are rejected without harm", async () => {
     const b = new Node();
     const a = new Node();
     a.send("true");
     const [{ bytes }] = server.said;
     const seed = randomBytes(4).readUInt32LE();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 700 }), fc.nat(600), (noise, at) => {
         server.send("link.x", noise);
         const spliced = Buffer.concat([bytes.subarray(0, at), noise]);
