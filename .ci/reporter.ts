@@ -7,7 +7,6 @@ export class RepeatReporter implements Reporter {
   onTestRunEnd(modules: readonly TestModule[]): void {
     const { MESH_REPEAT_FILE, MESH_RECORD_DURATIONS, MESH_RELEASE_CHECK, SEED = "1" } = process.env;
     const variables = `${MESH_RELEASE_CHECK ? "MESH_RELEASE_CHECK=1 " : ""}SEED=${SEED}`;
-    const major = Number.parseInt(process.versions.node, 10);
     const durations: Record<string, number> = {};
     for (const module of modules) {
       const path = module.relativeModuleId;
@@ -15,10 +14,7 @@ export class RepeatReporter implements Reporter {
       if (module.state() === "passed")
         durations[path] = Math.round((collectDuration + duration) / 1000);
       else if (module.state() === "failed" && MESH_REPEAT_FILE)
-        appendFileSync(
-          MESH_REPEAT_FILE,
-          `${variables} npm run test:all -- --node ${major} ${path}\n`,
-        );
+        appendFileSync(MESH_REPEAT_FILE, `${variables} npm run test:all -- ${path}\n`);
     }
     if (MESH_RECORD_DURATIONS) recordDurations(durations);
   }

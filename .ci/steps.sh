@@ -7,8 +7,8 @@ exec </dev/null
 # A service test whose program is missing fails instead of skipping.
 export CI=true
 
-# The runtimes that users have. docs/platforms.md lists what runs on each.
-readonly NODE_OLDEST=20 NODE_LTS=24 NODE_NEWEST=26 BUN=1.5.0 DENO=2.9.6
+# The runtimes besides Node. docs/platforms.md lists what runs on each.
+readonly BUN=1.5.0 DENO=2.9.10
 
 deadline=$((SECONDS + TIME_LIMIT))
 
@@ -38,7 +38,6 @@ step() {
   local name=$*
   # A shard names hundreds of files.
   if ((${#name} > 160)); then name="${name:0:160}..."; fi
-  name=${runtime:+$runtime: }$name
   if ((left < 1)); then
     echo "no time left for: $name" | tee -a "$tools/failed" >&2
     return 124
@@ -105,7 +104,7 @@ browser() {
   step 180 apt-get install -y -qq --no-install-recommends chromium fonts-dejavu-core
 }
 
-# The store, TLS, multi-node meshes, NATS agents and devices are tested against real servers and Python processes.
+# The store, TLS, multi-node meshes, NATS agents and devices are tested against real servers.
 # Stop Debian's PostgreSQL package from starting its default cluster.
 servers() {
   local missing=()
@@ -114,11 +113,6 @@ servers() {
   command -v pgbouncer >/dev/null || [[ -x /usr/sbin/pgbouncer ]] || missing+=(pgbouncer)
   command -v mosquitto >/dev/null || [[ -x /usr/sbin/mosquitto ]] || missing+=(mosquitto)
   command -v nginx >/dev/null || [[ -x /usr/sbin/nginx ]] || missing+=(nginx)
-  command -v python3 >/dev/null || missing+=(python3)
-  /usr/bin/python3 -c 'import websockets, cryptography, setuptools, wheel, pip' 2>/dev/null ||
-    python3 -c 'import websockets, cryptography, setuptools, wheel, pip' 2>/dev/null ||
-    missing+=(python3-websockets python3-cryptography python3-pip python3-setuptools python3-wheel)
-  python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
   command -v curl >/dev/null || missing+=(curl)
   command -v openssl >/dev/null || missing+=(openssl)
   command -v ps >/dev/null || missing+=(procps)
@@ -138,17 +132,6 @@ servers() {
   step 180 apt-get install -y -qq --no-install-recommends "${missing[@]}"
 }
 
-# Uses the Node on the PATH if it has this major version, and otherwise installs one from conda-forge.
-install_node() {
-  local major=$1
-  if [[ $(node --version) == "v$major".* ]]; then return 0; fi
-  if ! command -v micromamba >/dev/null; then
-    echo "== micromamba is missing, which installs Node $major from conda-forge: put it on the PATH" >&2
-    return 1
-  fi
-  step 240 micromamba create --yes --quiet --prefix "$tools/node-$major" --override-channels --channel conda-forge "nodejs=$major"
-}
-
 install_bun_and_deno() {
   # A release check has installed them for all its shards.
   if [[ $(bun --version 2>&1) == "$BUN" && $(deno --version 2>&1) == "deno $DENO "* ]]; then return 0; fi
@@ -156,11 +139,19 @@ install_bun_and_deno() {
 }
 export PATH="$tools/node_modules/.bin:$PATH"
 
-# ruff and mypy, in an environment that is not on the PATH, so that the tests still use the machine's Python.
+# ruff, mypy and the Python client's libraries, in an environment whose python3 the tests find first.
 install_python_tools() {
-  step 120 python3 -m venv "$tools/python"
-  step 240 "$tools/python/bin/pip" install --quiet --disable-pip-version-check --requirement .ci/python-tools.txt
+  # A release check has installed them for all its shards.
+  if [[ -x $MESH_CI_VENV/bin/mypy ]]; then return 0; fi
+  if ! python3 -c 'import sys; sys.exit(sys.version_info < (3, 15))'; then
+    echo "== python3 has to be Python 3.15 or newer: see docs/platforms.md" >&2
+    return 1
+  fi
+  step 120 python3 -m venv "$MESH_CI_VENV"
+  step 240 "$MESH_CI_VENV/bin/pip" install --quiet --disable-pip-version-check --requirement .ci/python-tools.txt
 }
+export MESH_CI_VENV=${MESH_CI_VENV:-$tools/python}
+export PATH="$MESH_CI_VENV/bin:$PATH"
 
 # Known vulnerabilities in dependencies are reported but do not fail the run: some registries do not support audits,
 # and a new advisory is not caused by the change under test.
@@ -174,21 +165,8 @@ report_vulnerabilities() {
 check_source() {
   check step 180 npm run typecheck
   check step 120 npm run lint
-  PATH="$tools/python/bin:$PATH" check step 120 npm run lint:python
+  check step 120 npm run lint:python
   check step 120 npx --no-install publint --strict
-}
-
-# on_node MAJOR LIMIT COMMAND...: a step with that Node first on the PATH.
-on_node() {
-  local major=$1 runtime
-  local -x PATH="$tools/node-$major/bin:$PATH"
-  shift
-  runtime="Node $(node --version)"
-  if [[ $runtime != "Node v$major".* ]]; then
-    echo "== expected Node $major, but found $runtime" >&2
-    return 1
-  fi
-  step "$@"
 }
 
 # beside A B: runs both in parallel and fails if either does. Neither keeps two cores busy alone.

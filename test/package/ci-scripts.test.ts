@@ -38,12 +38,12 @@ test("a script continues after a failed check, names each one, and fails", () =>
   expect(stdout).toContain("== these steps have failed\nfalse one\nfalse two\n");
 });
 
-test.each(["--shard 11/10", "--shard=0/10", "--shard", "--node 20", "--shards 1/2"])(
+test.each(["--shard 11/10", "--shard=0/10", "--shard", "--shard 1/2 a.test.ts", "--shards 1/2"])(
   "test:all refuses %s before it installs anything",
   (line) => {
     const { status, stdout, stderr } = bash(".ci/all", ...line.split(" "));
     expect([status, stdout]).toEqual([2, ""]);
-    expect(stderr).toMatch(/^test:all: .*--(shard|node)/);
+    expect(stderr).toMatch(/^test:all: .*--shard/);
   },
 );
 
@@ -53,22 +53,28 @@ test("a release check has every shard of test:all, and each step has its own nam
   expect([status, new Set(names).size]).toEqual([0, names.length]);
   const shards = names.filter((name) => name.startsWith("all-"));
   expect(shards).toEqual(shards.map((_, index) => `all-${index + 1}/${shards.length}`));
-  expect(names).toEqual(expect.arrayContaining([shards[0], "full-worker-kills", "node20-quick"]));
+  expect(names).toEqual(
+    expect.arrayContaining([
+      shards[0],
+      "full-worker-kills",
+      "full-docs",
+      "full-examples",
+      "full-package",
+    ]),
+  );
 });
 
 const read = (path) => readFileSync(join(ROOT, path), "utf8");
 const { scripts } = JSON.parse(read("package.json"));
 const namesIn = (script) => scripts[script].split(" ").filter((word) => word.includes("/"));
-const filesIn = (list) => read(`.ci/${list}`).match(/^[^#\n].*/gm);
+const CORE_TESTS = read(".ci/core-tests.txt").match(/^[^#\n].*/gm);
 
 // The runner ignores a name that matches nothing, so a renamed test would leave the gate silently.
-test.each(["core-tests.txt", "oldest-node-tests.txt"])("each file in %s exists", (list) => {
-  expect(filesIn(list).filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
+test("each file in core-tests.txt exists", () => {
+  expect(CORE_TESTS.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
 });
 
-const LISTS = ["test:storage", "test:docs", "test:examples", "test:node-apis"];
-
-test.each(LISTS)("each name in %s matches a test file", (script) => {
+test.each(["test:docs", "test:examples"])("each name in %s matches a test file", (script) => {
   const all = readdirSync(join(ROOT, "test"), { recursive: true, encoding: "utf8" });
   const files = all.filter((path) => path.endsWith(".test.ts"));
   expect(namesIn(script).filter((name) => !files.some((path) => path.includes(name)))).toEqual([]);
@@ -82,7 +88,7 @@ test("each file of test:old-databases has a test with the title that it selects"
 
 test("the gate runs each slow test that opens a stored format", () => {
   const slow = read("test/fixtures/README.md").match(/test\/\S+\.(slow|heavy|service)\.test\.ts/g);
-  const names = [...filesIn("core-tests.txt"), ...namesIn("test:old-databases")];
+  const names = [...CORE_TESTS, ...namesIn("test:old-databases")];
   const missing = slow.filter((path) => !names.some((name) => path.includes(name)));
   expect(missing, "add these to .ci/core-tests.txt").toEqual([]);
 });

@@ -32,16 +32,16 @@ function onPath(program: string, name: string, installer = "apt-get install"): (
   };
 }
 
-/** A Python that has the packages of `client/python`. Debian's may not be the first on the PATH. */
+const CHECK_PYTHON = `
+import sys, cryptography, pip, setuptools, websockets.asyncio.client
+sys.exit(sys.version_info < (3, 15))`;
+
+/** The Python on the PATH, if it can build and run `client/python`. */
 export function devicePython(): string {
-  const found = ["python3", "/usr/bin/python3"].find(
-    (python) =>
-      spawnSync(python, ["-c", "import websockets, cryptography, setuptools, wheel, pip"])
-        .status === 0,
-  );
-  if (found !== undefined) return found;
+  if (spawnSync("python3", ["-c", CHECK_PYTHON]).status === 0) return "python3";
   throw new Error(
-    "no Python with websockets: apt-get install python3-websockets python3-cryptography python3-pip",
+    "no Python 3.15 with the client's libraries: activate a virtual environment of Python 3.15, " +
+      "and run pip install -r .ci/python-tools.txt",
   );
 }
 
