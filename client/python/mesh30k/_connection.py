@@ -5,7 +5,8 @@ import json
 import struct
 from collections.abc import Callable
 from functools import partial
-from typing import Any
+
+from websockets.asyncio.client import ClientConnection
 
 from ._clock import now_ms
 from ._outbox import Outbox
@@ -15,7 +16,7 @@ _WELCOME_SECONDS = 15.0
 
 
 class Connection:
-    def __init__(self, socket: Any, outbox: Outbox, processing_ms: Callable[[], float]) -> None:
+    def __init__(self, socket: ClientConnection, outbox: Outbox, processing_ms: Callable[[], float]) -> None:
         self._socket, self._outbox, self._processing_ms = socket, outbox, processing_ms
         self._ping = (0, 0.0)
 

@@ -53,7 +53,7 @@ class TimedAction:
 
 
 # Type checkers infer `object` for the values of a dict whose handlers differ, so `join` checks them instead.
-Actions = Mapping[str, object]
+type Actions = Mapping[str, object]
 
 
 @dataclass(eq=False)

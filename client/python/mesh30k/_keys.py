@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import Protocol
 
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from ._errors import MeshError
 
@@ -72,7 +71,7 @@ class Identity:
     def prove(self, challenge: str, which: int = 0) -> dict[str, str]:
         secret = Ed25519PrivateKey.from_private_bytes(bytes.fromhex(self._secrets[which]))
         return {
-            "publicKey": secret.public_key().public_bytes(Encoding.Raw, PublicFormat.Raw).hex(),
+            "publicKey": secret.public_key().public_bytes_raw().hex(),
             "signature": secret.sign(f"mesh-30k join 1\n{challenge}\n{self._lines}".encode()).hex(),
         }
 

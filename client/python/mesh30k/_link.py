@@ -12,7 +12,7 @@ from ssl import SSLContext
 from typing import Any, Literal, Self
 from urllib.parse import urlsplit
 
-from websockets import connect  # type: ignore[attr-defined, unused-ignore]
+from websockets.asyncio.client import connect
 from websockets.exceptions import WebSocketException
 
 from ._calls import Calls
@@ -24,8 +24,8 @@ from ._keys import FileKeyStore, Identity, KeyStore
 from ._outbox import Outbox
 from ._values import Frame
 
-Status = Literal["online", "offline", "closed"]
-StatusListener = Callable[[Status, Exception | None], object]
+type Status = Literal["online", "offline", "closed"]
+type StatusListener = Callable[[Status, Exception | None], object]
 
 _DRAIN_SECONDS = 5
 _log = logging.getLogger("mesh30k")
@@ -44,7 +44,7 @@ async def join(
     ssl: SSLContext | None = None,
     connect_timeout: float = 3,
     on_status: StatusListener | None = None,
-) -> "Link":
+) -> Link:
     """Joins a running mesh as the agent `kind:key`, and reconnects until the link is closed.
 
     `url` is the join address or the server's origin. An action is called with a Context and the call's arguments: an

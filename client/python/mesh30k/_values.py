@@ -10,7 +10,7 @@ from typing import Any
 
 from ._errors import MeshError
 
-Frame = dict[str, Any]
+type Frame = dict[str, Any]
 
 _MAX_DEPTH = 60
 _ARRAYS = {
