@@ -2,7 +2,7 @@
 #   docker build -f deploy/Dockerfile -t mesh-30k .
 
 # The compiler runs on the build platform for every target, because its output is JavaScript.
-FROM --platform=$BUILDPLATFORM node:24-bookworm-slim AS build
+FROM --platform=$BUILDPLATFORM node:26-bookworm-slim AS build
 WORKDIR /src
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts
@@ -10,18 +10,18 @@ COPY . .
 RUN npm run build && rm -rf dist/bench dist/test dist/.tsbuildinfo*
 
 # Packages with native code are installed for the target platform.
-FROM node:24-bookworm-slim AS packages
+FROM node:26-bookworm-slim AS packages
 WORKDIR /app
 COPY package.json package-lock.json ./
 # Install the tested versions of the packages that --join, /mcp and a2a need. They are installed separately because
 # npm omits them as development dependencies.
 RUN npm ci --omit=dev --ignore-scripts \
   && npm install --prefix /beside --ignore-scripts \
-    @nats-io/kv@3.4.0 @nats-io/transport-node@3.4.0 @a2a-js/sdk@1.3.0 mqtt@5.17.0 \
+    @nats-io/kv@3.4.0 @nats-io/transport-node@3.4.0 @a2a-js/sdk@1.3.0 mqtt@5.18.1 \
     @modelcontextprotocol/server@2.6.0 \
   && npm cache clean --force
 
-FROM node:24-bookworm-slim
+FROM node:26-bookworm-slim
 ENV NODE_ENV=production \
     MESH_DATA=/data \
     MESH_HTTP=0.0.0.0:7300 \
