@@ -72,7 +72,7 @@ test("fuzz: frames with fields replaced by any value", async () => {
         )
         .map(([field, value]) => bytesOf({ ...frame, [field]: value })),
     );
-  const accepted = (await fc.sample(changed, 2000)).filter(isAccepted).length;
+  const accepted = (await fc.sample(changed, { numRuns: 2000 })).filter(isAccepted).length;
   expect(accepted).toBeGreaterThan(100);
   expect(accepted).toBeLessThan(1600);
 });
@@ -91,7 +91,9 @@ test("fuzz: frames with bytes changed, cut off or random", async () => {
       return bytes.subarray(0, length);
     });
   expect(
-    (await fc.sample(fc.oneof(damaged, damaged, fc.uint8Array()), 4000)).filter(isAccepted).length,
+    (await fc.sample(fc.oneof(damaged, damaged, fc.uint8Array()), { numRuns: 4000 })).filter(
+      isAccepted,
+    ).length,
   ).toBeGreaterThan(10);
 });
 

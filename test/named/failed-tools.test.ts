@@ -115,7 +115,7 @@ test("a failed tool may replace any state by any other", async () => {
   await using mesh = await testMesh({ kinds: { shop }, log: "silent" });
   const key = fc.constantFrom("a", "b", "c");
   const state = fc.anything({ key, maxDepth: 3, withMap: true, values: [fc.nat(3), key] });
-  const pairs = await fc.sample(fc.tuple(state, state), 200);
+  const pairs = await fc.sample(fc.tuple(state, state), { numRuns: 200 });
   for (const [i, pair] of pairs.entries())
     await mesh.get("shop", `${i}`, { oneWay: true }).replace(...pair);
   await mesh.advance(500);

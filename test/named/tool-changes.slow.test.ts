@@ -244,7 +244,7 @@ test("a replay gives the action's references what they had after any change of t
     await ctx.sleep(20_000);
   };
   const one = fc.tuple(fc.nat(20), fc.nat(20), fc.nat(7), fc.constantFrom("a", "b", "e", "7"));
-  const plans = await fc.sample(fc.array(one, { minLength: 1, maxLength: 6 }), 300);
+  const plans = await fc.sample(fc.array(one, { minLength: 1, maxLength: 6 }), { numRuns: 300 });
   const { mesh } = await start(work, options);
   for (const [i, plan] of plans.entries())
     void mesh.get("job", `${i}`, { oneWay: true }).work(plan);

@@ -113,7 +113,7 @@ test("random agents are equal after an export and an import into an empty mesh",
     calls: fc.array(call, { maxLength: 14 }),
   });
   const agents = [
-    ...new Map((await fc.sample(agent, 100)).map((each) => [each.key, each])).values(),
+    ...new Map((await fc.sample(agent, { numRuns: 100 })).map((each) => [each.key, each])).values(),
   ];
   const [source, running] = [
     await openMesh({ kinds, dataDir: newDirectory() }),

@@ -3,12 +3,12 @@ import { execFile, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync } from "node:fs";
 import { homedir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 
 const SUITE = "trixie";
 const PACKAGES =
-  "systemd-sysv udev dbus e2fsprogs linux-image-cloud-amd64 openssh-server sudo nodejs npm";
+  "systemd-sysv udev dbus e2fsprogs linux-image-cloud-amd64 openssh-server sudo libatomic1 ca-certificates";
 /** The engine, and the program of the containers' image. */
 const DOCKER = "docker.io docker-cli docker-compose docker-buildx busybox-static";
 /** Units that only lengthen an emulated boot. */
@@ -61,7 +61,11 @@ export async function buildImage(directory: string, hasDocker: boolean): Promise
   const packages = hasDocker ? `${PACKAGES} ${DOCKER}` : PACKAGES;
   await onHost(
     directory,
-    `mkdir -p files/root/.ssh files/etc/systemd/network
+    `mkdir -p files/root/.ssh files/etc/systemd/network files/usr/bin files/usr/lib/node_modules
+    # Debian's own Node is too old.
+    cp "${process.execPath}" files/usr/bin/node
+    cp -a "${dirname(process.execPath)}/../lib/node_modules/npm" files/usr/lib/node_modules
+    for name in npm npx; do ln -s ../lib/node_modules/npm/bin/$name-cli.js files/usr/bin/$name; done
     ssh-keygen -q -t ed25519 -N '' -f key
     cp key.pub files/root/.ssh/authorized_keys
     echo small > files/etc/hostname

@@ -47,7 +47,8 @@ const REFUSALS: ReadonlySet<string> = new Set([
  */
 const READ_COPIES = 3;
 
-const PACKAGES = "@nats-io/transport-node @nats-io/kv";
+/** Of one release, so that they share their error classes. */
+const PACKAGES = "@nats-io/transport-node@3.4.0 @nats-io/kv@3.4.0";
 
 /** Connects. Rejects with MESH_JOIN if no server answers, or MESH_NO_NATS if the client is not installed. */
 export async function openMessaging(
