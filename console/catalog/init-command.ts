@@ -1,6 +1,7 @@
 /** `init`: writes the project of the getting-started guide. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
+import { MIN_NODE } from "../../platform/node-version.ts";
 import { packageUrl } from "../../platform/package-files.ts";
 import { type FrontEndCommand, frontEndCommand } from "../command/command.ts";
 import { flagOption } from "../command/parameters.ts";
@@ -144,6 +145,7 @@ function writeProject(directory: string, starter: Starter, dependency: string): 
   const manifest = {
     private: true,
     type: "module",
+    engines: { node: `>=${MIN_NODE}` },
     scripts: starter.scripts,
     dependencies: { "mesh-30k": dependency, ...starter.dependencies },
     devDependencies: starter.devDependencies,

@@ -33,13 +33,13 @@ export const PLAIN: Starter = {
 
 const TYPESCRIPT_SCRIPTS = {
   start: "node --enable-source-maps dist/server.js",
-  dev: "node --import tsx --watch server.ts",
-  test: "node --import tsx --test *.test.ts",
+  dev: "node --watch server.ts",
+  test: "node --test *.test.ts",
   typecheck: "tsc --noEmit",
   build: "tsc",
 };
 
-/** `init --typescript`: the same with types. tsx runs it during development, because Node 20 cannot strip types. */
+/** `init --typescript`: the same with types. Node strips them during development, and `tsc` checks them. */
 export const TYPESCRIPT: Starter = {
   sources: [
     ...inDirectory("starter-typescript", ["kinds.ts", "kinds.test.ts", "server.ts", "env.ts"]),
@@ -47,7 +47,7 @@ export const TYPESCRIPT: Starter = {
   ],
   optional: inDirectory("starter-typescript", ["tsconfig.json", "Dockerfile", "AGENTS.md"]),
   scripts: TYPESCRIPT_SCRIPTS,
-  devDependencies: { "@types/node": "^20.19.43", tsx: "^4.23.15", typescript: "^7.0.2" },
+  devDependencies: { "@types/node": "^26.6.13", typescript: "^7.1.2" },
   firstCommands: [TYPESCRIPT_SCRIPTS.test, TYPESCRIPT_SCRIPTS.dev],
 };
 
@@ -86,7 +86,7 @@ export const TREE_TYPESCRIPT: Starter = {
   optional: ["starter-tree-typescript/README.md", "starter-typescript/tsconfig.json"],
   scripts: {
     ...TREE.scripts,
-    main: "node --import tsx main.ts",
+    main: "node main.ts",
     test: TYPESCRIPT_SCRIPTS.test,
     typecheck: TYPESCRIPT_SCRIPTS.typecheck,
   },
@@ -103,7 +103,7 @@ export const REACT: Starter = {
   optional: ["starter-react/Dockerfile", "starter/AGENTS.md"],
   scripts: { ...PLAIN.scripts, start: "node server.js --built", build: "vite build" },
   dependencies: { express: "^5.3.0", react: "^19.3.1", "react-dom": "^19.3.1" },
-  devDependencies: { "@vitejs/plugin-react": "^6.4.0", vite: "^8.3.8" },
+  devDependencies: { "@vitejs/plugin-react": "^6.4.0", vite: "^8.4.6" },
 };
 
 /** `init --chat`: a chat with a language model. */
@@ -128,12 +128,12 @@ export const CHAT: Starter = {
     "starter-react/vite.config.js",
   ],
   dependencies: {
-    "@ai-sdk/anthropic": "^4.0.119",
-    "@ai-sdk/openai": "^4.0.133",
-    ai: "^7.1.5",
+    "@ai-sdk/anthropic": "^4.0.129",
+    "@ai-sdk/openai": "^4.0.145",
+    ai: "^7.1.27",
     ...REACT.dependencies,
-    "react-markdown": "^10.1.0",
+    "react-markdown": "^10.1.1",
     "remark-gfm": "^4.0.1",
-    zod: "^4.6.7",
+    zod: "^4.7.4",
   },
 };

@@ -1,6 +1,6 @@
 // A kanban board with logins, members, presence, cursors and optimistic moves. In this directory:
-//   npm install /path/to/mesh-30k.tgz zod fastify react react-dom vite @vitejs/plugin-react tsx
-//   npx tsx server.ts
+//   npm install /path/to/mesh-30k.tgz zod fastify react react-dom vite @vitejs/plugin-react
+//   node server.ts
 import react from "@vitejs/plugin-react";
 import Fastify from "fastify";
 import { attachMesh, createMesh, RefusalError } from "mesh-30k";

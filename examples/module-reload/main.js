@@ -1,5 +1,5 @@
 // Reloads the module of 40 running agents: first with a good version, then with a bad one, which is rolled back.
-// Run it from a clone after `npm ci`: node examples/module-reload/main.js (Node before 22.18 needs tsx for TypeScript).
+// Run it from a clone after `npm ci`: node examples/module-reload/main.js
 import { copyFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { createMesh } from "mesh-30k";

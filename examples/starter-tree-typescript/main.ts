@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { createMesh } from "mesh-30k";
 import { parse } from "yaml";
-import type * as plant from "./plant.js";
+import type * as plant from "./plant.ts";
 
 const { MESH_DATA = ".mesh-30k", DATABASE_URL } = process.env;
 const { agent, tree, treeChanges, schedules } = parse(readFileSync("mesh.yaml", "utf8"));

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { testMesh } from "mesh-30k/testing";
 import { parse } from "yaml";
-import * as plant from "./plant.js";
+import * as plant from "./plant.ts";
 
 // A test mesh runs in virtual time: `advance` takes none.
 const start = () => testMesh({ agent: plant, tree: { line: { agents: { gateway: 1, pump: 2 } } } });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { testMesh } from "mesh-30k/testing";
-import * as kinds from "./kinds.js";
+import * as kinds from "./kinds.ts";
 
 test("a lamp keeps its color through a crash", async () => {
   const mesh = await testMesh({ kinds, strict: true });

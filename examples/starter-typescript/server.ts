@@ -1,18 +1,18 @@
-import "./env.js";
+import "./env.ts";
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { attachMesh, createMesh, isReady, meshMetrics, notifyReady } from "mesh-30k";
 // The workers load the kinds. This import lets `node --watch` see their changes.
-import "./kinds.js";
-import type * as kinds from "./kinds.js";
+import "./kinds.ts";
+import type * as kinds from "./kinds.ts";
 
 const { HOST = "127.0.0.1", PORT = 3000, METRICS_PORT, MESH_DATA = ".mesh-30k" } = process.env;
 const { DATABASE_URL } = process.env;
 const mesh = await createMesh<typeof kinds>({
-  // This is kinds.ts under tsx, and dist/kinds.js after a build.
-  kinds: new URL(import.meta.resolve("./kinds.js")),
+  // A build has dist/kinds.js in place of kinds.ts.
+  kinds: new URL(import.meta.url.endsWith(".ts") ? "kinds.ts" : "kinds.js", import.meta.url),
   dataDir: MESH_DATA,
   log: "warn",
   // With a PostgreSQL database, the agents are stored there: the disk need not last, and instances may overlap.

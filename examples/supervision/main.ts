@@ -1,5 +1,5 @@
 // 30,000 agents of three types send heartbeats, survive a killed worker, and act at one moment T.
-// Run it from a clone after `npm ci`: node examples/supervision/main.ts (Node before 22.18 needs tsx for TypeScript).
+// Run it from a clone after `npm ci`: node examples/supervision/main.ts
 import { setTimeout as sleep } from "node:timers/promises";
 import { createMesh } from "mesh-30k";
 import type * as plant from "./plant.ts";

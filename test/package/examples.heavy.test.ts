@@ -88,8 +88,7 @@ test("module-reload: a TypeScript module changes while its agents run, and a bad
 
 test("supervision: 30,000 agents send heartbeats, survive a killed worker and act at T", () => {
   const { typed } = consoleOf("docs/supervision.md", "node examples/supervision/main.ts");
-  const loader = process.features.typescript ? [] : ["--import", "tsx"];
-  const story = run("supervision", {}, [...loader, typed[0].split(" ")[1]]);
+  const story = run("supervision", {}, [typed[0].split(" ")[1]]);
   assert.lengthOf(
     story.match(/1000 gateways have heard the heartbeats of 29000 pumps and meters/g),
     2,

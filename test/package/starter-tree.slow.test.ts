@@ -11,8 +11,7 @@ import { until } from "../support/waiting.ts";
 
 async function plant(...flags) {
   const project = projectWith({});
-  for (const name of ["yaml", "tsx"])
-    symlinkSync(join(ROOT, "node_modules", name), join(project.directory, "node_modules", name));
+  symlinkSync(join(ROOT, "node_modules/yaml"), join(project.directory, "node_modules/yaml"));
   expect(await project.node(BIN, "init", "--tree", ...flags)).toMatchObject({ code: 0 });
   return project;
 }
@@ -29,20 +28,20 @@ function run({ directory }, program, ...args) {
 }
 
 test.each([
-  ["js", [], []],
-  ["ts", ["--typescript"], ["--import", "tsx"]],
+  ["js", []],
+  ["ts", ["--typescript"]],
 ])(
   "the plant in %s passes its test, and its program cascades and stops",
-  async (extension, flags, loader) => {
+  async (extension, flags) => {
     const project = await plant(...flags);
-    expect(await project.node(...loader, "--test", `plant.test.${extension}`)).toMatchObject({
+    expect(await project.node("--test", `plant.test.${extension}`)).toMatchObject({
       code: 0,
     });
     if (extension === "ts")
       expect(
         await project.node(join(ROOT, "node_modules/typescript/bin/tsc"), "--noEmit"),
       ).toMatchObject({ code: 0, stdout: "" });
-    const main = run(project, process.execPath, ...loader, `main.${extension}`);
+    const main = run(project, process.execPath, `main.${extension}`);
     await main.shows(/of 6 pumps have changed.*keeps running/s);
     main.child.kill("SIGINT");
     expect(await main.ended).toEqual([0, null]);

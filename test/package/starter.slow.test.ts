@@ -11,8 +11,10 @@ const CLI = join(ROOT, "runtime/index.js");
 /** Links the repository's packages in place of `npm install`, which package.service.test.ts runs. */
 async function initProject(...flags) {
   const project = projectWith({});
-  for (const name of ["tsx", "typescript"])
-    symlinkSync(join(ROOT, "node_modules", name), join(project.directory, "node_modules", name));
+  symlinkSync(
+    join(ROOT, "node_modules/typescript"),
+    join(project.directory, "node_modules/typescript"),
+  );
   const { stdout } = await project.node(CLI, "init", ...flags);
   return { ...project, commands: printedCommands(stdout).replace(/^(npm install.*? && )+/, "") };
 }
@@ -31,14 +33,14 @@ test.each([[[]], [["--typescript"]]])(
     const restarted = await shell.started(2);
     await callLamp(restarted, "set", "green");
     expect(await callLamp(restarted, "status")).toContain('"changes":11');
-    expect(shell.output()).not.toMatch(/Error|Warning: (?!SQLite)/);
+    expect(shell.output()).not.toMatch(/Error|Warning/);
   },
   300_000,
 );
 
 test("the TypeScript starter's build opens the data of its watch mode, and a wrong call does not compile", async () => {
   const { directory, node } = await initProject("--typescript");
-  const development = await startServer(["--import", "tsx", "server.ts"], directory);
+  const development = await startServer(["server.ts"], directory);
   await callLamp(`http://127.0.0.1:${development.port}/`, "set", "gold");
   await development.kill();
 
@@ -130,7 +132,7 @@ test("init completes an existing package.json with the starter's versions, and t
   });
   const { stdout } = await node(CLI, "init", "--typescript");
   expect(printedCommands(stdout)).toMatch(
-    /^npm install --save-dev "@types\/node@\^20[.\d]+" "tsx@\^[.\d]+" && node /,
+    /^npm install --save-dev "@types\/node@\^26[.\d]+" && node /,
   );
 });
 

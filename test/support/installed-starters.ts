@@ -29,9 +29,6 @@ export function shell(line: string, cwd: string, input = ""): Promise<string> {
 export const manifestOf = (directory: string) =>
   JSON.parse(readFileSync(join(directory, "package.json"), "utf8"));
 
-// The chat's AI SDK requires Node 22.
-const isTooOld = Number.parseInt(process.versions.node, 10) < 22;
-
 interface Installed {
   /** The project in which the package is installed. */
   readonly installer: string;
@@ -43,7 +40,7 @@ interface Installed {
 
 /** Defines a test for each starter, which it writes into a new directory in `base`. `installed` is called by the tests. */
 export function testStarters(base: string, installed: () => Installed): void {
-  test.skipIf(isTooOld).each([
+  test.each([
     ["init", "lamp"],
     ["init --typescript", "lamp"],
     ["init --react", "lamp"],
@@ -56,6 +53,7 @@ export function testStarters(base: string, installed: () => Installed): void {
       const app = mkdtempSync(join(base, "app-"));
       const said = await shell(`npx --no-install mesh-30k ${command} "${app}"`, installer);
       expect(manifestOf(app).dependencies["mesh-30k"]).toBe(dependency);
+      expect(manifestOf(app).engines).toEqual({ node: ">=26" });
       const [first, ...others] = printedCommands(said).split(" && ");
       expect(first).toBe("npm install");
       await shell(install, app);
