@@ -18,14 +18,11 @@ const entry = wantSource ? source : built;
 
 const { engines } = JSON.parse(readFileSync(new URL("../package.json", import.meta.url), "utf8"));
 const { node } = process.versions;
-const [ownMajor, ownMinor] = node.split(".");
-// `engines` has one range for Node 20, and one for the later releases.
-const [oldest, later] = engines.node.matchAll(/(\d+)\.(\d+)\.\d+/g);
-const [, major, minor] = ownMajor - oldest[1] > 0 ? later : oldest;
+const [minimum] = /\d+/.exec(engines.node);
 
-if ((ownMajor - major || ownMinor - minor) < 0) {
+if (Number.parseInt(node, 10) < Number(minimum)) {
   process.stderr.write(
-    `mesh-30k requires Node ${major}.${minor} or later, and this is Node ${node}; upgrade it\n`,
+    `mesh-30k requires Node ${minimum} or later, and this is Node ${node}; upgrade it\n`,
   );
   process.exitCode = 69;
 } else if (!existsSync(entry)) {

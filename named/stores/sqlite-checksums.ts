@@ -2,7 +2,6 @@
 import { crc32 } from "node:zlib";
 import type { StoredAgent } from "./store.ts";
 
-// On Node 24, optimized calls of `crc32` reject a DataView, so it gets the bytes.
 const numberBytes = new Uint8Array(16);
 const numbers = new DataView(numberBytes.buffer);
 

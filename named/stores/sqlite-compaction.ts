@@ -6,7 +6,6 @@
 import { closeSync, existsSync, fstatSync, ftruncate, openSync, renameSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { promisify } from "node:util";
-import { attempt } from "../../coordination/primitives/values.ts";
 import type { SqliteDatabase } from "../../platform/databases/sqlite.ts";
 import { flushFile, syncDirectory, syncFile } from "../../platform/files/atomic-write.ts";
 import { turnOfEventLoop } from "../../platform/scheduler.ts";
@@ -52,7 +51,7 @@ export async function replaceStore(path: string, reopen: () => void): Promise<vo
     } finally {
       reopen();
     }
-    // libsql keeps a closed file open, and so on the disk.
+    // Closing the last descriptor would free the space too, but would block this thread meanwhile.
     if (old !== undefined && fstatSync(old).nlink === 0) await promisify(ftruncate)(old, 0);
   } finally {
     if (old !== undefined) closeSync(old);
@@ -147,11 +146,7 @@ export class SqliteCompaction implements Disposable {
   /** Deletes the new file, unless it has replaced the old one. */
   [Symbol.dispose](): void {
     if (!existsSync(this.#path)) return;
-    // The rollback frees the disk space, even where libsql keeps the file open.
-    if (!this.#isClosed) {
-      attempt(() => this.#db.exec("ROLLBACK"));
-      this.#db.close();
-    }
+    if (!this.#isClosed) this.#db.close();
     rmSync(this.#path);
   }
 

@@ -5,7 +5,6 @@ import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import { attempt, errorText } from "../../coordination/primitives/values.ts";
 import { systemClock } from "../../platform/clock.ts";
 import {
-  canReplaceClosedFile,
   openPrivateSqlite,
   openSqlite,
   type SqliteDatabase,
@@ -72,10 +71,7 @@ export class SqliteAgents {
   readonly #path: string;
   #db!: SqliteDatabase;
   #file!: SqliteReader;
-  /**
-   * Idle connections for dumps; undefined while the file is locked exclusively. They are reused because libsql cannot
-   * close a connection before its thread ends.
-   */
+  /** Idle connections for dumps; undefined while the file is locked exclusively. */
   #readers: SqliteDatabase[] | undefined;
   readonly #filter: NameFilter;
   readonly #progress: StoreProgress;
@@ -266,8 +262,6 @@ export class SqliteAgents {
     try {
       return work(this.#file);
     } catch (error) {
-      // In libsql, a statement that has failed keeps its old parameters.
-      this.#file = new SqliteReader(this.#db, this.#file.format);
       if (!isStructural(error)) throw error;
       this.rebuild(error.message);
       return work(this.#file);
@@ -409,7 +403,6 @@ export class SqliteAgents {
   compact(): Promise<void> {
     return this.#compactions.run(async () => {
       if (this.#isClosed) throw new MeshStoppedError();
-      if (!canReplaceClosedFile()) return this.#vacuum();
       using compaction = new SqliteCompaction(this.#path);
       this.#compaction = compaction;
       try {

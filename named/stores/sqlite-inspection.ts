@@ -10,7 +10,7 @@ export interface Inspections {
 }
 
 /**
- * Runs one of them on a new thread, so that no call waits for it, and so that libsql releases the file afterwards.
+ * Runs one of them on a new thread, so that no call waits for it.
  * Rejects with MESH_STORE or MESH_STORE_FULL.
  */
 export async function inspectStore<Name extends keyof Inspections>(

@@ -60,8 +60,7 @@ export function damagedAgent(name: string, head?: AgentHead): StoredAgent {
  * fails its checksum is returned as `DAMAGED`. For damage to pages or indexes they throw an error that `isStructural`.
  *
  * Limits are written `+?`, because recent versions of SQLite compile a statement again at each run if its limit is a bare
- * parameter. A limit after a single key only adds a parameter: libsql mistakes a lone Buffer for an object of named
- * parameters.
+ * parameter.
  */
 export class SqliteReader {
   readonly sql: SqliteDatabase["prepare"];
@@ -77,7 +76,7 @@ export class SqliteReader {
     this.sql = cachedPrepare(db);
     this.format = format;
     this.hasTables = format >= FORMAT_WITH_TABLES;
-    const ofAgent = `FROM ${byFirstIndex("agents")} WHERE name = ? LIMIT +?`;
+    const ofAgent = `FROM ${byFirstIndex("agents")} WHERE name = ?`;
     this.#selectAgent = `SELECT ${agentColumns(format)} ${ofAgent}`;
     this.#selectHead = `SELECT ${columns(format, "revision", "fields", "head_checksum")} ${ofAgent}`;
     this.#selectRows = [false, true].map(
@@ -87,14 +86,14 @@ export class SqliteReader {
     this.#selectSecond = Object.fromEntries(
       Object.entries(KEY_OF).map(([table, key]) => [
         table,
-        `SELECT rowid AS id FROM ${bySecondIndex(table as Table, format)} WHERE ${key} LIMIT +?`,
+        `SELECT rowid AS id FROM ${bySecondIndex(table as Table, format)} WHERE ${key}`,
       ]),
     );
   }
 
   agent(name: string): StoredAgent | undefined {
     const key = Buffer.from(name);
-    const row = this.sql(this.#selectAgent).get(key, 1);
+    const row = this.sql(this.#selectAgent).get(key);
     if (row === undefined) return this.assertAbsent("agents", key);
     const agent = intactAgent(name, key, row);
     if (agent !== undefined) return agent;
@@ -105,7 +104,7 @@ export class SqliteReader {
 
   /** Undefined if the agent is not stored. */
   head(key: Uint8Array): AgentHead | "damaged" | undefined {
-    const row = this.sql(this.#selectHead).get(key, 1);
+    const row = this.sql(this.#selectHead).get(key);
     if (row === undefined) return this.assertAbsent("agents", key);
     const head = intactHead(key, row);
     if (head === undefined) this.assertIndexed("agents", key);
@@ -245,16 +244,15 @@ export class SqliteReader {
 
   /** For a key that the first index lacks: throws if the second index has it. */
   assertAbsent(table: Table, ...key: SqliteValue[]): undefined {
-    if (this.sql(this.#selectSecond[table]).get(...key, 1) !== undefined)
-      throw indexesDiffer(table);
+    if (this.sql(this.#selectSecond[table]).get(...key) !== undefined) throw indexesDiffer(table);
   }
 
   /** For a row that fails its checksum: throws unless both indexes lead to it, because the right row may be intact. */
   assertIndexed(table: Table, ...key: SqliteValue[]): void {
     const first = this.sql(
-      `SELECT rowid AS id FROM ${byFirstIndex(table)} WHERE ${KEY_OF[table]} LIMIT +?`,
-    ).get(...key, 1);
-    const second = this.sql(this.#selectSecond[table]).get(...key, 1);
+      `SELECT rowid AS id FROM ${byFirstIndex(table)} WHERE ${KEY_OF[table]}`,
+    ).get(...key);
+    const second = this.sql(this.#selectSecond[table]).get(...key);
     if (first === undefined || first.id !== second?.id) throw indexesDiffer(table);
   }
 

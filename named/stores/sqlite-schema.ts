@@ -42,7 +42,7 @@ const COLUMNS = {
 
 /**
  * Columns for a SELECT; NULL for those that the format lacks, and for {@link NO_CHECKSUM}. Each is cast, because one
- * flipped bit turns a blob into a text, and libsql aborts the process when it reads a text that is not UTF-8.
+ * flipped bit turns a blob into a text, which would be decoded as UTF-8 and not read as bytes.
  */
 export function columns(format: number, ...names: (keyof typeof COLUMNS)[]): string {
   return names

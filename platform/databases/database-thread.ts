@@ -3,7 +3,6 @@ import { MeshError } from "../../api/actor/errors.ts";
 import { codeUrl, loaderFlags } from "../package-files.ts";
 import { PendingRequests } from "../pending-requests.ts";
 import { onThreadMessage } from "../thread-messages.ts";
-import { prepareSqliteThread } from "./sqlite.ts";
 
 /** A method call for a database's thread. */
 export interface DatabaseRequest<Method extends string = string> {
@@ -84,12 +83,11 @@ export class DatabaseClient {
 
 /** A thread that owns a database, so that no other thread waits for a disk or server. */
 export class DatabaseThread extends DatabaseClient {
-  /** Resolves when the thread has ended. Only then does libsql release a database's files. */
+  /** Resolves when the thread has ended. */
   readonly exited: Promise<void>;
 
   /** `entry` is the path of the thread's source file in the package. */
   constructor(entry: string, { workerData, transferList = [], ...options }: DatabaseThreadOptions) {
-    prepareSqliteThread();
     const worker = new Worker(codeUrl(entry), {
       workerData,
       transferList,

@@ -10,8 +10,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, expect, onTestFinished, test, vi } from "vitest";
-import * as sqlite from "../databases/sqlite.ts";
+import { afterAll, expect, test } from "vitest";
 import { lockFolder } from "./directory-lock.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "mesh-lock-"));
@@ -27,17 +26,6 @@ test.each([
   const lock = lockFolder(path);
   expect(readFileSync(path, "utf8")).toContain(`${process.pid} `);
   lock.release();
-});
-
-test("without SQLite the file is the lock, and the error names it", () => {
-  const spy = vi.spyOn(sqlite, "hasSqlite").mockReturnValue(false);
-  onTestFinished(() => spy.mockRestore());
-  const path = join(folder, "plain");
-  lockFolder(path).release();
-  writeFileSync(path, "");
-  expect(() => lockFolder(path)).toThrow(`delete ${path} if it has ended`);
-  rmSync(path);
-  lockFolder(path).release();
 });
 
 test("a lock of this process is not taken over by way of a symbolic link", () => {

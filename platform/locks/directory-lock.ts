@@ -9,7 +9,6 @@ import {
 import { basename, dirname, join } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
-import { hasSqlite } from "../databases/sqlite.ts";
 import { tryKernelLock } from "./kernel-lock.ts";
 
 /** What the name of a lock's second file, which the kernel locks, ends in. */
@@ -43,23 +42,18 @@ export function lockFolder(path: string): FolderLock {
 }
 
 function lockInKernel(path: string): (() => void) | undefined {
-  // Without SQLite no mesh can use the directory, but `keys` and `certs` still work.
-  if (!hasSqlite()) return () => {};
   try {
     return tryKernelLock(path + KERNEL_LOCK_SUFFIX);
   } catch (error) {
-    throw error instanceof MeshError ? error : unwritable(path + KERNEL_LOCK_SUFFIX, error);
+    throw unwritable(path + KERNEL_LOCK_SUFFIX, error);
   }
 }
 
-/** Without the kernel's lock, this file is the lock, so an existing one is never replaced. */
 function writeHolder(path: string): void {
   try {
-    if (hasSqlite()) rmSync(path, { force: true });
+    rmSync(path, { force: true });
     writeFileSync(path, `${process.pid} ${pidNamespace()}\n`, { flag: "wx", mode: 0o600 });
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "EEXIST")
-      throw inUse(path, `wait for it, or delete ${path} if it has ended`);
     attempt(() => rmSync(path, { force: true }));
     throw unwritable(path, error);
   }
@@ -112,7 +106,7 @@ function describeHolder(path: string): string {
   return Number(pid) === process.pid ? "another mesh in this process" : `process ${pid}`;
 }
 
-function inUse(path: string, fix = "stop it, or give this mesh a separate directory"): MeshError {
-  const text = `dataDir: ${dirname(path)} is in use by ${describeHolder(path)}; ${fix}`;
+function inUse(path: string): MeshError {
+  const text = `dataDir: ${dirname(path)} is in use by ${describeHolder(path)}; stop it, or give this mesh a separate directory`;
   return new MeshError("MESH_DATA_IN_USE", text);
 }

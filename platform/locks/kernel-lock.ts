@@ -19,18 +19,13 @@ export function tryKernelLock(path: string): (() => void) | undefined {
   for (;;) {
     const identity = createEmpty(path);
     const db = openSqlite(path);
-    const unlock = (): void => {
-      // libsql may keep a closed connection, and so its lock.
-      attempt(() => db.exec("ROLLBACK"));
-      db.close();
-    };
     try {
       // With its journal in memory, the transaction needs no disk space.
       db.exec(`PRAGMA busy_timeout = ${CONTENTION_MS}`);
       db.exec("PRAGMA journal_mode = MEMORY");
       db.exec("BEGIN EXCLUSIVE");
     } catch (error) {
-      unlock();
+      db.close();
       if (/database is locked/.test((error as Error).message)) return undefined;
       if (identityOf(path) === identity) throw error;
       continue;
@@ -40,9 +35,9 @@ export function tryKernelLock(path: string): (() => void) | undefined {
       return () => {
         // Windows and read-only disks keep the file, which does no harm.
         attempt(() => rmSync(path));
-        unlock();
+        db.close();
       };
-    unlock();
+    db.close();
   }
 }
 

@@ -2,7 +2,6 @@
 import { chmodSync, existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { isNodeAtLeast } from "../../platform/node-version.ts";
 import { projectWithCopy } from "../support/installed-copy.ts";
 
 const KEY = "made-up-key-4711";
@@ -28,13 +27,13 @@ const FILES = {
     import { resolve } from "node:path";
     if (process.argv[2]) {
       process.env.NODE_COMPILE_CACHE = resolve(process.argv[2]);
-      module.enableCompileCache?.();
+      module.enableCompileCache();
     }
     const { createMesh } = await import("mesh-30k");
     const agent = { module: resolve("plugin/agent.js"), isolation: "process", allowWithoutNamespaces: true, turnMs: 40000 };
     const mesh = await createMesh({ agent, topology: { total: 1 }, workers: 1, watchdogMs: 60000, log: "silent" });
     await import("./settings.js");
-    module.flushCompileCache?.();
+    module.flushCompileCache();
     const paths = ["node_modules/.cache", "node_modules/mesh-30k", "plugin", "caches", "settings.js"].map((path) => resolve(path));
     console.log(JSON.stringify((await mesh.ask("sector-1/cluster-1/agent-1", paths, { timeoutMs: 40000 })).value));
     await mesh.stop();`,
@@ -59,7 +58,7 @@ test.each([
     expect(stdout, stderr).toBe("[]\n");
     expect(isLeft()).toBe(false);
   }
-  if (args.length > 0 || !isNodeAtLeast("22.8")) return;
+  if (args.length > 0) return;
   const own = join(directory, "caches/mesh-30k/compile-cache");
   expect(readdirSync(own, { recursive: true }).length).toBeGreaterThan(1);
   expect(statSync(own).mode & 0o077).toBe(0);

@@ -113,7 +113,7 @@ test.each([
       });
       return project.node(file);
     };
-    expect((await run(/^(@a2a-js|@modelcontext|@nats-io|@opentel|libsql|pg$)/)).stderr).toContain(
+    expect((await run(/^(@a2a-js|@modelcontext|@nats-io|@opentel|pg$)/)).stderr).toContain(
       "Mark the package external",
     );
     expect(await run(/^mesh-30k$/)).toMatchObject({ code: 0, stdout: "hello\n" });

@@ -6,7 +6,7 @@ const cwd = new URL("../../", import.meta.url);
 const program = (file, call) => ["-e", `import("./dist/${file}").then((mesh) => mesh.${call})`];
 
 function runAs(version, args) {
-  const pretend = `delete process.getBuiltinModule;
+  const pretend = `if (${version.startsWith("22.")}) delete process.getBuiltinModule;
     Object.defineProperty(process.versions, "node", { value: "${version}" })`;
   const all = ["--import", `data:text/javascript,${pretend}`, ...args];
   return spawnSync(process.execPath, all, { cwd, encoding: "utf8" });
@@ -17,20 +17,18 @@ test.each([
   ["createMesh", program("index.js", "createMesh({})")],
   ["testMesh", program("testing/index.js", "testMesh({})")],
 ])("%s names the version that it requires", (_, args) => {
-  for (const [version, minimum] of [
-    ["20.9.0", "20.19"],
-    ["21.7.3", "22.2"],
-    ["22.1.0", "22.2"],
-  ]) {
+  for (const version of ["20.20.2", "22.1.0", "25.9.0"]) {
     const { status, stderr } = runAs(version, args);
-    expect(stderr).toContain(`requires Node ${minimum} or later, and this is Node ${version}`);
+    expect(stderr).toContain(
+      `mesh-30k requires Node 26 or later, and this is Node ${version}; upgrade it`,
+    );
     expect(status).not.toBe(0);
   }
 });
 
-test("a mesh runs on Node 22.2", () => {
+test("a mesh runs on Node 26.0", () => {
   const options =
     '{ remoteKinds: { lamp: {} }, maxActive: 8, workers: 1, watchdogMs: 60000, log: "silent" }';
   const call = `createMesh(${options}).then((started) => started.stop())`;
-  expect(runAs("22.2.0", program("index.js", call))).toMatchObject({ status: 0, stderr: "" });
+  expect(runAs("26.0.0", program("index.js", call))).toMatchObject({ status: 0, stderr: "" });
 });

@@ -2,7 +2,7 @@
 // (libuv's src/win/pipe.c), and only what is open for writing can be synced (FlushFileBuffers).
 import fs from "node:fs";
 import { open } from "node:fs/promises";
-import { createRequire, syncBuiltinESMExports } from "node:module";
+import { syncBuiltinESMExports } from "node:module";
 import { Server } from "node:net";
 
 const failure = (code, syscall) =>
@@ -39,6 +39,4 @@ Server.prototype.listen = function (address, ...rest) {
   return this;
 };
 
-// The native package of SQLite picks its binary by the platform.
-createRequire(import.meta.url)("libsql");
 Object.defineProperty(process, "platform", { value: "win32" });

@@ -1,7 +1,7 @@
 // node store-flips.mjs SEED ROUNDS
 //
 // Flips single bits in the headers, pointers and keys of a store's pages, and then writes and reads the store. Prints
-// the failures and counts as JSON. It is a separate process, because libsql keeps each file open, and can abort.
+// the failures and counts as JSON.
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

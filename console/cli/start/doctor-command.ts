@@ -3,7 +3,7 @@
 import { PRIORITY_ADVICE } from "../../../coordination/planning/contention.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { readStore } from "../../../platform/databases/store-plan.ts";
-import { MIN_NODE, requiredNode } from "../../../platform/node-version.ts";
+import { isSupportedNode, MIN_NODE } from "../../../platform/node-version.ts";
 import { type FrontEndCommand, frontEndCommand } from "../../command/command.ts";
 import { dataFolder, type FrontEnd } from "../../command/front-end.ts";
 import { countOption, directoryOption, textOption } from "../../command/parameters.ts";
@@ -87,7 +87,6 @@ export function diagnose(machine: Machine, ofServers: Diagnosis["checks"] = []):
     clock,
     sharing,
     codec,
-    sqlite,
   ];
   const place = [folder, disk, port, socket];
   const checks = [...[...runtime, ...place].flatMap((grade) => grade(machine) ?? []), ...ofServers];
@@ -157,8 +156,8 @@ function memoryLimit({ canLimitMemory }: Machine): Check | undefined {
 }
 
 function node({ node: version }: Machine): Check {
-  const required = requiredNode(version);
-  return checkLine("node", required ? "fail" : "ok", version, `install Node ${required} or later`);
+  const grade = isSupportedNode(version) ? "ok" : "fail";
+  return checkLine("node", grade, version, `install Node ${MIN_NODE} or later`);
 }
 
 function files({ openFiles }: Machine): Check {
@@ -191,13 +190,6 @@ function codec({ nativeCodec }: Machine): Check {
   if (nativeCodec) return checkLine("codec", "ok", "msgpackr with its native part");
   const fix = "strings are decoded more slowly: npm rebuild msgpackr-extract";
   return checkLine("codec", "warn", "msgpackr without its native part", fix);
-}
-
-function sqlite({ sqlite: driver }: Machine): Check {
-  if (driver !== undefined) return checkLine("sqlite", "ok", driver);
-  const fix =
-    "a mesh with a data directory needs it: npm install libsql, or run Node 22.13 or later";
-  return checkLine("sqlite", "fail", "neither node:sqlite nor libsql", fix);
 }
 
 function folder({ data }: Machine): Check {

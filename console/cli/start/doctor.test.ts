@@ -18,13 +18,12 @@ const WELL: Machine = {
   busyShare: 0.1,
   is32Bit: false,
   canLimitMemory: true,
-  node: "20.20.2",
+  node: "26.0.0",
   openFiles: 4_096,
   clockStepMs: 0.001,
   sharedMemory: true,
   waitAsync: true,
   nativeCodec: true,
-  sqlite: "libsql",
   data: { path: "/srv/mesh", exists: true, trouble: undefined, freeBytes: 100 * GIB },
   port: { number: 7_300, trouble: undefined },
   socket: { path: "/srv/mesh/mesh.sock" },
@@ -65,8 +64,8 @@ describe("each problem is reported with its fix", () => {
     ["other processes", { busyShare: 0.9 }, "warn", /CPUWeight=1000/],
     ["addresses", { is32Bit: true }, "warn", /64-bit/],
     ["memory limit", { canLimitMemory: false }, "warn", /cgroup_enable=memory/],
-    ["node", { node: "18.20.4" }, "fail", /Node 20/],
-    ["node", { node: "20.9.0" }, "fail", /Node 20\.19/],
+    ["node", { node: "20.20.2" }, "fail", /Node 26/],
+    ["node", { node: "25.9.0" }, "fail", /Node 26/],
     ["open files", { openFiles: 1_000 }, "warn", /ulimit -n 4096/],
     ["open files", { openFiles: 64 }, "fail", /ulimit -n 4096/],
     ["clock", { clockStepMs: 15 }, "warn", /clock source/],
@@ -74,7 +73,6 @@ describe("each problem is reported with its fix", () => {
     ["threads", { sharedMemory: false }, "fail", /flags/],
     ["threads", { waitAsync: false }, "fail", /flags/],
     ["codec", { nativeCodec: false }, "warn", /npm rebuild/],
-    ["sqlite", { sqlite: undefined }, "fail", /libsql/],
     ["data folder", { data: { ...WELL.data, trouble: "EACCES" } }, "fail", /--data/],
     ["disk", { data: { ...WELL.data, freeBytes: GIB } }, "warn", /free some space/],
     ["disk", { data: { ...WELL.data, freeBytes: 1_000 } }, "fail", /free some space/],
@@ -108,7 +106,7 @@ describe("on this machine", () => {
 
   test("the prerequisites are found, and nothing is left in the data directory", async () => {
     const found = await doctor("--data", cwd);
-    for (const name of ["node", "threads", "sqlite", "data folder", "socket"])
+    for (const name of ["node", "threads", "data folder", "socket"])
       assert.equal(gradeOf(found, name), "ok", name);
     assert.equal(found.code, found.verdict === "fail" ? 1 : 0);
   });

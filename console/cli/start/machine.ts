@@ -50,8 +50,6 @@ export interface Machine {
   readonly waitAsync: boolean;
   /** Whether the codec's native addon was found. */
   readonly nativeCodec: boolean;
-  /** `node:sqlite`, `libsql`, or undefined when there is neither. */
-  readonly sqlite: string | undefined;
   readonly data: DataFolder;
   readonly port: { readonly number: number; readonly trouble: string | undefined };
   /** Path of the control socket, or why there can be none. */
@@ -90,7 +88,6 @@ export async function inspectMachine(
     sharedMemory: typeof SharedArrayBuffer === "function",
     waitAsync: typeof (Atomics as { waitAsync?: unknown }).waitAsync === "function",
     nativeCodec: hasNativeCodec(),
-    sqlite: sqliteDriver(),
     data: dataFolderAt(data),
     port: { number: port, trouble: await portError(port) },
     socket: socketOf(data, frontEnd.env),
@@ -135,13 +132,6 @@ function clockStepMs(): number {
 function hasNativeCodec(): boolean {
   const load = createRequire(import.meta.url);
   return attempt(() => createRequire(load.resolve("msgpackr"))("msgpackr-extract")) !== undefined;
-}
-
-function sqliteDriver(): string | undefined {
-  const [major, minor] = process.versions.node.split(".").map(Number);
-  // Node 22.13 is the first version whose SQLite needs no flag.
-  if (major > 22 || (major === 22 && minor >= 13)) return "node:sqlite";
-  return attempt(() => createRequire(import.meta.url)("libsql")) && "libsql";
 }
 
 function dataFolderAt(path: string): DataFolder {

@@ -20,7 +20,7 @@ export function isSmallFleet({ agent, kinds, nodes, remoteKinds = {} }: MeshOpti
  * keeps new threads from using Node's precompiled code.
  */
 export async function preferLittleMemory(): Promise<void> {
-  // Sockets survive a minor collection, so probes would grow the young generation to its limit, over 100 MiB on Node 24.
+  // Sockets survive a minor collection, so probes would grow the young generation to its limit, over 100 MiB.
   setFlagsFromString("--semi-space-growth-factor=1");
   // Optimizing undici's HTTP parser takes 30 MiB, which the allocator then keeps.
   setFlagsFromString("--no-wasm-dynamic-tiering");

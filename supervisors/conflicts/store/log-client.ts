@@ -8,7 +8,6 @@ import {
 } from "../../../api/services/conflict-log.ts";
 import { DatabaseThread } from "../../../platform/databases/database-thread.ts";
 import { servePassword } from "../../../platform/databases/postgres-password.ts";
-import { hasSqlite } from "../../../platform/databases/sqlite.ts";
 import type { StorePlan } from "../../../platform/databases/store-plan.ts";
 import { neverLogged } from "../../../platform/files/data-paths.ts";
 import { withinMs } from "../../../platform/promises.ts";
@@ -96,9 +95,7 @@ export async function openLog(task: LogTask, listener: LogListener): Promise<Con
 /** Whether opening the log could neither fail for a wrong setting nor find entries. */
 function hasNothingToCheck({ dataDir, store }: LogTask): boolean {
   const { MESH_KEYS_PASSPHRASE: passphrase, MESH_KEYS_FILE: file } = process.env;
-  return (
-    store === undefined && !passphrase && !file && hasSqlite() && neverLogged(dataDir as string)
-  );
+  return store === undefined && !passphrase && !file && neverLogged(dataDir as string);
 }
 
 function startThread({ dataDir, store }: LogTask, listener: LogListener): DatabaseThread {

@@ -1,7 +1,6 @@
 import { existsSync } from "node:fs";
 import { Worker } from "node:worker_threads";
 import { MeshError } from "../../../api/actor/errors.ts";
-import { prepareSqliteThread } from "../../../platform/databases/sqlite.ts";
 import { logFiles } from "../../../platform/files/data-paths.ts";
 import { codeUrl, loaderFlags } from "../../../platform/package-files.ts";
 import { onThreadMessage } from "../../../platform/thread-messages.ts";
@@ -31,7 +30,6 @@ export async function checkLog(dataDir: string): Promise<void> {
 
 function runThread(workerData: CopyTask, failure: string): Promise<number> {
   const url = codeUrl("supervisors/conflicts/store/log-copy-thread.ts");
-  prepareSqliteThread();
   const worker = new Worker(url, { workerData, execArgv: loaderFlags() });
   return new Promise((resolve, reject) => {
     const fail = (fault: string): void =>
