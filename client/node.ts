@@ -1,4 +1,4 @@
-/** `mesh-30k/client` for Node: keys are kept in files, and the WebSocket is that of `ws`, because Node 20 has none. */
+/** `mesh-30k/client` for Node: keys are kept in files, and the WebSocket is that of `ws`, which takes a `ca`. */
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { UntypedKinds } from "../api/named/handle.ts";
 import { WebSocket } from "../platform/websocket.ts";

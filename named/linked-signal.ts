@@ -7,7 +7,8 @@ export interface LinkedSignal {
 }
 
 /**
- * A signal that aborts when any of `sources` does, or when `cancel` is called. `AbortSignal.any` would leak on Node 20.
+ * A signal that aborts when any of `sources` does, or when `cancel` is called. With `AbortSignal.any`, a long-lived
+ * source would keep its links until a garbage collection.
  */
 export function linked(sources: readonly (AbortSignal | undefined)[]): LinkedSignal {
   const controller = new AbortController();

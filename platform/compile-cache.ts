@@ -1,5 +1,5 @@
 /**
- * Node's cache of compiled modules, from Node 22 on. Each thread would otherwise parse megabytes at every start.
+ * Node's cache of compiled modules. Each thread would otherwise parse megabytes at every start.
  *
  * A cache has the strings of every module that the program loads, private ones too. So it must not be in `node_modules`
  * or in the package, which isolated agents can read.
@@ -13,9 +13,10 @@ import { runsFromSource } from "./package-files.ts";
 
 /** Most files in the cache. It has one for each path that a thread has loaded, and is emptied beyond this. */
 const MAX_FILES = 5_000;
-/** The subdirectory that each release of Node makes in a cache. Before 22.8 its name is a hash. */
+/** The subdirectory that each release of Node makes in a cache. One that a Node before 22.8 has left is named by a hash. */
 const RELEASE_DIRECTORY = /^(v\d+\.\d+\.\d+-.+|[0-9a-f]{8})$/;
 
+/** Deno has none of these. */
 interface CompileCache {
   enableCompileCache?(directory: string): unknown;
   flushCompileCache?(): void;

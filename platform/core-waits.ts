@@ -27,22 +27,8 @@ export function schedulerTimes(
   return Number.isFinite(waitNs) ? { runMs: runNs / 1e6, waitMs: waitNs / 1e6 } : undefined;
 }
 
-/** Returns a function that reads the calling thread's processor time, ms; undefined if the system does not report it. */
-export function threadProcessorClock(): (() => number) | undefined {
-  // It came with Node 22.19.
-  const { threadCpuUsage } = process as { threadCpuUsage?: () => NodeJS.CpuUsage };
-  if (threadCpuUsage !== undefined) {
-    return () => {
-      const { user, system } = threadCpuUsage();
-      return (user + system) / 1000;
-    };
-  }
-  const threadId = systemThreadId();
-  if (schedulerTimes(threadId) === undefined) return undefined;
-  let lastMs = 0;
-  return () => {
-    // A process that is out of file descriptors cannot read it.
-    lastMs = schedulerTimes(threadId)?.runMs ?? lastMs;
-    return lastMs;
-  };
+/** The calling thread's processor time, ms. */
+export function threadProcessorMs(): number {
+  const { user, system } = process.threadCpuUsage();
+  return (user + system) / 1000;
 }

@@ -42,6 +42,6 @@ test.each([
   [16, 8],
   [Number.POSITIVE_INFINITY, 8],
 ])("a quota of %d on eight cores counts as %d, whether or not Node applies it", (quota, cores) => {
-  const onNode24 = Math.min(8, Math.max(1, Math.floor(quota)));
-  expect([usableCores(8, quota), usableCores(onNode24, quota)]).toEqual([cores, cores]);
+  const applied = Math.min(8, Math.max(1, Math.floor(quota)));
+  expect([usableCores(8, quota), usableCores(applied, quota)]).toEqual([cores, cores]);
 });

@@ -13,7 +13,7 @@ const readSystemFile: ReadSystemFile = (path) => attempt(() => readFileSync(path
 
 /**
  * The cores that this process can keep busy: a whole number, or a fraction under a quota below one core. A larger quota
- * is rounded down, because `availableParallelism` does that on Node 24, and ignores the quota on Node 20.
+ * is rounded down, as `availableParallelism` does, which never reports less than one core.
  */
 export function usableCores(
   available: number = availableParallelism(),

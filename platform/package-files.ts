@@ -31,8 +31,5 @@ export function codeUrl(source: string): URL {
 
 /** Node flags for a thread or process that loads a {@link codeUrl}; none for the build. */
 export function loaderFlags(): string[] {
-  if (!runsFromSource()) return [];
-  // `--import tsx` alone leaves worker threads without the loader on Node 20.
-  const loader = JSON.stringify(import.meta.resolve("tsx/esm/api"));
-  return ["--import", `data:text/javascript,import { register } from ${loader}; register();`];
+  return runsFromSource() ? ["--import", import.meta.resolve("tsx")] : [];
 }

@@ -1,6 +1,6 @@
 import { type Scheduler, systemLater } from "./scheduler.ts";
 
-/** A promise with its `resolve` and `reject`, as `Promise.withResolvers` gives them from Node 22. */
+/** A promise with its `resolve` and `reject`. */
 export class Deferred<T> {
   readonly promise: Promise<T>;
   resolve!: (value: T) => void;

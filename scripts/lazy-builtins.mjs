@@ -8,7 +8,10 @@ const PREFIX = "\0builtin:";
 const require = createRequire(import.meta.url);
 
 const LOADER = "\0builtin-loader.js";
-/** Node 21 and 22.0 to 22.2 lack `getBuiltinModule`. A CommonJS bundle of the package has no `import.meta.url`. */
+/**
+ * A Node without `getBuiltinModule` must still get as far as the version check. A CommonJS bundle of the package has no
+ * `import.meta.url`.
+ */
 const LOADER_SOURCE = `import { createRequire } from "node:module";
   export const getBuiltin = (name) => process.getBuiltinModule?.(name) ?? createRequire(process.execPath)(name);`;
 

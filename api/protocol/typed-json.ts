@@ -107,7 +107,7 @@ function toBase64(data: unknown): string {
 }
 
 function fromBase64(base64: string): ArrayBuffer {
-  // The `atob` of Node 20 is slow.
+  // `Buffer` decodes without a call for each byte.
   if (NodeBuffer) return new Uint8Array(NodeBuffer.from(`${base64}`, "base64")).buffer;
   return Uint8Array.from(atob(base64), (character) => character.charCodeAt(0)).buffer;
 }

@@ -124,7 +124,6 @@ class Gateway {
   #enrol(challenge: string): void {
     const joins = records.map(({ agent }) => {
       const key = `${this.#id}-${agent}`;
-      // Not `generateKeyPairSync`: Node 20 deadlocks if it collects garbage while it exports such a key.
       const signer = seedSigner(randomBytes(32));
       const signature = signer.sign(Buffer.from(proofText(challenge, "lamp", key)));
       const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs workerd, Rivet and Restate (540 MB), and runs the benchmarks stored-actors.* with them. Arguments go to
-# `npm run bench`. It needs Linux, Node 22 or newer, strace and a built clone.
+# `npm run bench`. It needs Linux, strace and a built clone.
 set -eu
 cd "$(dirname "$0")/../.."
 peers=$PWD/node_modules/.cache/stored-actor-peers

@@ -5,7 +5,6 @@
  */
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
 
 /** A cluster whose mean is far above the mean expected from its agents' classes. */
@@ -51,7 +50,7 @@ export function surveyImpedance(mesh: Mesh): ImpedanceSurvey {
     for (const row of mesh.agents({ within: `sector-${sector}`, limit: agents }))
       if (row.lastHeartbeat !== null) rows.push(row);
   const classes = new Map<string, ClassScores>();
-  for (const [name, own] of groupBy(rows, (row) => row.agentClass))
+  for (const [name, own] of Map.groupBy(rows, (row) => row.agentClass))
     classes.set(name, usualOf(own.map((row) => row.impedanceScore)));
   const ofClass = (row: AgentImpedance): ClassScores => classes.get(row.agentClass) as ClassScores;
   const slow = rows
@@ -70,7 +69,7 @@ function highClusters(
   rows: readonly AgentImpedance[],
   ofClass: (row: AgentImpedance) => ClassScores,
 ): HighCluster[] {
-  return [...groupBy(rows, (row) => row.clusterId)]
+  return [...Map.groupBy(rows, (row) => row.clusterId)]
     .filter(([, own]) => medianOf(own.map((row) => row.lastingScore - ofClass(row).highAbove)) > 0)
     .map(([cluster, own]) => ({
       cluster,
@@ -96,12 +95,6 @@ interface ClassScores {
   /** A cluster is high when its median agent is above this. */
   readonly highAbove: number;
   readonly slowAbove: number;
-}
-
-function groupBy<Row>(rows: readonly Row[], keyOf: (row: Row) => string): Map<string, Row[]> {
-  const groups = new Map<string, Row[]>();
-  for (const row of rows) getOrCreate(groups, keyOf(row), () => []).push(row);
-  return groups;
 }
 
 function usualOf(scores: number[]): ClassScores {

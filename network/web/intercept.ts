@@ -45,14 +45,14 @@ export function intercept(server: Server, routes: Interceptor): () => void {
   };
 }
 
-/** Node 22.21, 24.9 and later ask this whether a request's offer to upgrade is taken. */
+/** An HTTP server asks this whether a request's offer to upgrade is taken. */
 interface UpgradingServer extends Server {
   shouldUpgradeCallback?: (request: IncomingMessage) => boolean;
 }
 
 /**
- * Leaves an offer that no one takes an ordinary request. Since Node 26 that is the only way: the body of an upgrade is
- * no longer on its socket, so {@link decline} could not parse it again. Returns a function that ends this.
+ * Leaves an offer that no one takes an ordinary request. That is the only way for one with a body, which is
+ * not left on its socket, so {@link decline} could not parse it again. Returns a function that ends this.
  */
 function chooseUpgrades(
   server: UpgradingServer,

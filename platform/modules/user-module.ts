@@ -42,13 +42,12 @@ export async function prepareLoader(url: string): Promise<void> {
  * type stripping, which knows neither `enum` nor `./step.js` for `step.ts`. Rejects if there is neither.
  */
 async function registerTsx(): Promise<void> {
-  const { typescript } = process.features as { readonly typescript?: unknown };
   // Both, because a file outside a package may be either. The names are not literal imports, so tsx stays optional.
   for (const name of ["tsx/cjs/api", "tsx/esm/api"]) {
     const api = (await import(name).catch(() => undefined)) as { register(): unknown } | undefined;
     if (api !== undefined) api.register();
-    else if (!typescript)
-      throw new Error("this version of Node needs a package to load TypeScript: npm install tsx");
+    else if (!process.features.typescript)
+      throw new Error("type stripping is off, so TypeScript needs a package: npm install tsx");
   }
 }
 

@@ -308,7 +308,7 @@ export class WorkerPool {
     }, graceMs);
     await Promise.all(this.#workers.map((worker) => worker.running));
     clearTimeout(timer);
-    // Node 20 may abort the whole process if a thread is terminated while it loads modules.
+    // Node has been seen to abort the whole process if a thread is terminated while it loads modules.
     await this.#loading;
     const { threads, versions } = this.#parts;
     await (this.#workers.length === 0 ? endUnusedThreads(threads) : threads.destroy());

@@ -18,7 +18,7 @@ import {
 } from "../../mailbox/layout.ts";
 import { seededRandom, systemClock } from "../../platform/clock.ts";
 import { traceContinuations } from "../../platform/continuation-tracer.ts";
-import { systemThreadId, threadProcessorClock } from "../../platform/core-waits.ts";
+import { systemThreadId, threadProcessorMs } from "../../platform/core-waits.ts";
 import { shrinkHeap, usedHeapBytes } from "../../platform/heap.ts";
 import { createLog, type LogOptions } from "../../platform/logging/log.ts";
 import { openTelemetry } from "../../platform/logging/telemetry.ts";
@@ -40,8 +40,6 @@ import { bootWorker, stopWorker } from "./worker-boot.ts";
 const SETTLED_MS = 3_000;
 /** For this long before a T, the spare leaves the cores to the workers, ms. They send from the operation's start. */
 const WORKERS_FIRST_MS = 5000;
-/** The processor time of a thread's start, where the system does not report it, ms. */
-const USUAL_START_MS = 100;
 /** A thread without a turn for this long after its warm-up counts as idle, ms. */
 const IDLE_MS = 1_000;
 
@@ -87,9 +85,8 @@ export interface SpareTask {
   readonly warmUp?: { readonly gate: WarmUpGate; readonly plan: MeshPlan } | undefined;
 }
 
-const processorMs = threadProcessorClock();
 /** Read before any agent's module is loaded, so that it is the same work on every machine. */
-const startMs = processorMs?.() ?? USUAL_START_MS;
+const startMs = threadProcessorMs();
 
 /** True once this thread has its task as a worker; until then it may warm up. */
 let isNeeded = false;
@@ -160,7 +157,7 @@ async function serve(task: WorkerTask): Promise<WorkerEnd> {
     overhear: isLoud ? overhear : undefined,
     afterMicrotasks,
     traceContinuations,
-    processorMs,
+    processorMs: threadProcessorMs,
     isWarmUp: false,
   };
   const dispatcher = new Dispatcher(plan, view, ports);

@@ -73,7 +73,7 @@ describe.runIf(hasNamespaces)("an isolated agent in its own namespaces", () => {
   test("cannot reach other programs' sockets, nor the network unless allowed", async () => {
     const to = { host: "127.0.0.1", port: (servers[1].address() as AddressInfo).port };
     const socket = { do: "connect", to: join(folder, "agents/sock") };
-    // Since Node 25, its permission model refuses before the namespaces do.
+    // Node's permission model refuses before the namespaces do.
     expect(await ask(socket)).toMatch(/ECONNREFUSED|ERR_ACCESS_DENIED/);
     expect(await ask({ do: "connect", to })).toMatch(/ENETUNREACH|ECONNREFUSED|ERR_ACCESS_DENIED/);
     const online = await start({ network: true });

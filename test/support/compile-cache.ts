@@ -1,5 +1,4 @@
 // Lets the processes and threads that tests start share V8's compiled code, which saves each about a fifth of its start.
-// Node 20 ignores the variable.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,5 +1,5 @@
 // A loader hook that delays each ES module, as a slow disk would. The module itself waits, because a wait in the hook
-// would block the importing thread on Node 24.
+// would block the importing thread.
 let delayMs = 0;
 
 export function initialize(data) {

@@ -1,6 +1,5 @@
 /** Ed25519 (RFC 8032) keys and signatures. */
 import { createPrivateKey, createPublicKey, type KeyObject, sign, verify } from "node:crypto";
-import { attempt } from "../../coordination/primitives/values.ts";
 
 /** Bytes in a seed, which is the entire private key. */
 export const SEED_BYTES = 32;
@@ -51,21 +50,10 @@ export function checkSeed(seed: Uint8Array): Uint8Array {
 /** The bytes that precede the seed in an Ed25519 PKCS #8 document. */
 const PKCS8_HEAD = Buffer.from("302e020100300506032b657004220420", "hex");
 
-const keyOfDocument = (seed: Uint8Array): KeyObject =>
-  createPrivateKey({ key: Buffer.concat([PKCS8_HEAD, seed]), format: "der", type: "pkcs8" });
-
-/** Imports a JWK without the public half, which Node 20 ignores and derives from `d`. */
-const keyOfHalf = (seed: Uint8Array): KeyObject => {
-  const d = Buffer.from(seed).toString("base64url");
-  return createPrivateKey({ key: { kty: "OKP", crv: "Ed25519", x: "", d }, format: "jwk" });
-};
-
-/** Node 20 imports a JWK ten times faster than PKCS #8. Newer versions reject a partial JWK but read PKCS #8 fast. */
-const importSeed = attempt(() => keyOfHalf(new Uint8Array(32))) ? keyOfHalf : keyOfDocument;
-
 /** The private key of a seed. Throws RangeError unless that has 32 bytes. */
 export function privateKeyOf(seed: Uint8Array): KeyObject {
-  return importSeed(checkSeed(seed));
+  const key = Buffer.concat([PKCS8_HEAD, checkSeed(seed)]);
+  return createPrivateKey({ key, format: "der", type: "pkcs8" });
 }
 
 /** Imports a public key as a JWK, which takes a tenth of the time of a DER document. */

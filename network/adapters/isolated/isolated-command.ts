@@ -74,13 +74,8 @@ function checkWithout({ allowWithoutNamespaces }: Reach, { hidden }: View, why: 
 
 /** Permission flags: the process may read the visible paths, but may not write files or spawn processes. */
 function permission({ shown }: View, network: boolean): string[] {
-  const name = process.allowedNodeEnvironmentFlags.has("--permission")
-    ? "--permission"
-    : "--experimental-permission";
   const isFolder = (path: string): boolean =>
     statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
   const reads = shown.map((path) => `--allow-fs-read=${path}${isFolder(path) ? "/*" : ""}`);
-  // Since Node 25 the model also closes the network.
-  const opensNetwork = network && process.allowedNodeEnvironmentFlags.has("--allow-net");
-  return [name, ...reads, ...(opensNetwork ? ["--allow-net"] : [])];
+  return ["--permission", ...reads, ...(network ? ["--allow-net"] : [])];
 }

@@ -142,13 +142,3 @@ function append<Key, Value>(lists: Map<Key, Value[]>, key: Key, value: Value): v
   if (!lists.has(key)) lists.set(key, []);
   lists.get(key).push(value);
 }
-
-/** As `Map.groupBy`, which Node 20 lacks. */
-export function grouped<Key, Item>(
-  items: readonly Item[],
-  keyOf: (item: Item) => Key,
-): Map<Key, Item[]> {
-  const groups = new Map<Key, Item[]>();
-  for (const item of items) append(groups, keyOf(item), item);
-  return groups;
-}

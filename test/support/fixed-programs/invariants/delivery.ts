@@ -1,5 +1,5 @@
 // The invariants about how often a message takes effect.
-import { grouped, type History, type Send, type Turn } from "../history.ts";
+import type { History, Send, Turn } from "../history.ts";
 import type { Invariant, Verdict } from "./invariant.ts";
 import { mayRepeat, meetsLoss, promisesOf, whyUndelivered } from "./promised.ts";
 
@@ -26,7 +26,7 @@ function checkExactlyOnce(history: History, { fail, saw }: Verdict, hazard, kind
     if (turns.filter(({ part }) => part === "continuation").length > 1) saw("a later is open");
   }
   const changed = [...history.states.values()].flat().map(({ turn }) => turn);
-  const kept = grouped(changed, ({ key, part }) => `${key} ${part}`);
+  const kept = Map.groupBy(changed, ({ key, part }) => `${key} ${part}`);
   for (const [first, second] of kept.values()) {
     if (second === undefined || hazardOf(history, first.send) !== hazard) continue;
     if (mayRepeat(history, first.send)) continue;

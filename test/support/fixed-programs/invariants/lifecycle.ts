@@ -1,6 +1,6 @@
 // The invariants about watches, and about what start hooks begin.
 import { SENSORS } from "../../../agents/program-agents.ts";
-import { grouped, type History, type Watch } from "../history.ts";
+import type { History, Watch } from "../history.ts";
 import { LOSSES, MORTAL_ROLE, roleOf } from "../program.ts";
 import type { Invariant } from "./invariant.ts";
 import { mayBeSplit } from "./promised.ts";
@@ -19,12 +19,15 @@ export const oneTerminated: Invariant = {
   needs: ["terminated follows a child's message", "terminated follows a fixed agent's message"],
   check(history, { fail, saw }) {
     const pairOf = ({ agent, turn, watched }) => `${agent ?? turn.agent} ${watched}`;
-    const signalsOf = grouped(history.all("terminated"), pairOf);
-    const watchesOf = grouped(history.all("watch"), pairOf);
+    const signalsOf = Map.groupBy(history.all("terminated"), pairOf);
+    const watchesOf = Map.groupBy(history.all("watch"), pairOf);
     for (const watch of history.all("watch"))
       if (isDue(history, watch) && !signalsOf.has(pairOf(watch)))
         fail(`the watch of ${watch.watched} gets no terminated`, watch);
-    const sendsOf = grouped(history.all("send"), ({ from, message }) => `${message.to} ${from}`);
+    const sendsOf = Map.groupBy(
+      history.all("send"),
+      ({ from, message }) => `${message.to} ${from}`,
+    );
     for (const [pair, signals] of signalsOf)
       for (const [earlier, signal] of signals.entries()) {
         // A redelivered turn watches again.

@@ -1,5 +1,5 @@
 // The invariants about when a turn begins.
-import { grouped, type History, type Send, type Turn } from "../history.ts";
+import type { History, Send, Turn } from "../history.ts";
 import { LOSSES } from "../program.ts";
 import type { Invariant } from "./invariant.ts";
 import { mayBeSplit, mayRepeat } from "./promised.ts";
@@ -18,7 +18,7 @@ const isReceive = (turn: Turn): boolean => turn.part !== "continuation";
 const firstTurnOf = (history: History, { key }: Send): Turn | undefined =>
   history.all("turn", key)[0];
 
-const groups = (items, keyOf) => [...grouped(items, keyOf).values()];
+const groups = (items, keyOf) => [...Map.groupBy(items, keyOf).values()];
 
 export const oneAtATime: Invariant = {
   name: "1: one message at a time",
@@ -100,7 +100,7 @@ export const causalOrder: Invariant = {
     // A tell that waits for room can be overtaken by another sender's.
     if (history.program.hasSmallMailboxes) return;
     const isTell = ({ message }: Send) => message.via === "tell" && !message.durable;
-    const tellsOf = grouped(history.all("send").filter(isTell), ({ turn }) => turn);
+    const tellsOf = Map.groupBy(history.all("send").filter(isTell), ({ turn }) => turn);
     for (const effect of history.all("turn")) {
       if (effect !== firstTurnOf(history, effect.send)) continue;
       // Messages between nodes take different ways.
