@@ -1,7 +1,8 @@
-// Entry point of a process for untrusted agents. It has one pipe to its worker, which validates everything it receives.
+// Entry point of a process for untrusted agents. It has a pipe from its worker and one to it. The worker validates
+// everything that it receives.
 // The checks in this file only help well-behaved agents; they are not a security boundary.
 
-import { Socket } from "node:net";
+import { writeSync } from "node:fs";
 import { checkTellOptions } from "../../../actors/sending/send-options.ts";
 import { logLineOf } from "../../../actors/thread/agent-log.ts";
 import { USER_VALUES } from "../../../actors/thread/value-policy.ts";
@@ -31,8 +32,9 @@ import {
 } from "./isolated-messages.ts";
 import { checkExpansion, checkValues } from "./isolated-values.ts";
 
-const pipe = new Socket({ fd: 3, readable: true, writable: true });
-const write = (bytes: Uint8Array): void => void pipe.write(bytes);
+// Without `--allow-net`, Node opens no descriptor as a socket except the standard ones. Agents may print to stdout.
+const orders = process.stdin;
+const TO_WORKER_FD = 3;
 /** Replaced once the size limit of a frame is known. */
 let say: (childMessage: ChildMessage) => void = frameWriter(write);
 /** Encodes snapshots, which only this module's processes decode. */
@@ -48,11 +50,20 @@ const MAX_LATE_LINES = 50;
 let behavior: Behavior | undefined;
 
 // Exit when the worker is gone.
-pipe.on("close", () => process.exit(0));
-pipe.on("error", () => process.exit(0));
+orders.on("close", () => process.exit(0));
+orders.on("error", () => process.exit(0));
 let turns: Promise<void> | undefined;
 const take = frameReader((order) => hear(order as never));
-pipe.on("data", take);
+orders.on("data", take);
+
+/** Blocks while the pipe is full. Exits if the worker is gone. */
+function write(bytes: Uint8Array): void {
+  try {
+    for (let at = 0; at < bytes.length;) at += writeSync(TO_WORKER_FD, bytes, at);
+  } catch {
+    process.exit(0);
+  }
+}
 
 /** Throws for a frame that the worker would kill this process for, so that only the agent that sends it is affected. */
 function checkFrame(frame: Buffer, maxBytes: number): void {

@@ -1,10 +1,10 @@
-// The process for one module's untrusted agents. It has no shared memory, no environment and no handle except one pipe,
+// The process for one module's untrusted agents. It has no shared memory, no environment and no handle except two pipes,
 // and its memory, turn time and message rate are limited. At worst it dies, which fails the agents that had open turns
 // in it.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
-import type { Duplex } from "node:stream";
+import type { Readable, Writable } from "node:stream";
 import { describeError, reviveError, withoutInternals } from "../../../api/actor/error-details.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import { attempt } from "../../../coordination/primitives/values.ts";
@@ -132,9 +132,10 @@ export class IsolatedProcess {
     this.generation++;
     this.#strayErrorsLeft = STRAYS_AT_ONCE;
     const child = this.#spawn();
-    const pipe = child.stdio[3] as Duplex;
+    const orders = child.stdin as Writable;
+    const pipe = child.stdio[3] as Readable;
     this.#child = child;
-    this.#writer = frameWriter((bytes) => pipe.write(bytes));
+    this.#writer = frameWriter((bytes) => orders.write(bytes));
     this.#memoryTimer = setInterval(() => this.#checkMemory(child), LOOK_MS).unref();
     await new Promise<void>((resolve, reject) => {
       const late = (): void => this.#kill(child, `it did not start within ${START_MS} ms`);
@@ -168,7 +169,8 @@ export class IsolatedProcess {
           this.#kill(child, String((error as Error).message));
         }
       });
-      pipe.on("error", () => this.#kill(child, "its pipe broke"));
+      for (const each of [orders, pipe])
+        each.on("error", () => this.#kill(child, "its pipe broke"));
       child.on("error", (error) => this.#died(child, error.message));
       child.on("exit", (code, signal) => this.#died(child, signal ?? `exit ${code}`));
       const { frameBytes } = this.#limits;
@@ -181,7 +183,7 @@ export class IsolatedProcess {
     const [program, ...args] = isolatedCommand(this.#module, reach, memoryMb);
     return spawn(program, args, {
       env: {},
-      stdio: ["ignore", "ignore", "ignore", "pipe"],
+      stdio: ["pipe", "ignore", "ignore", "pipe"],
       // Use a separate process group: a signal to the group would also reach members outside the namespace.
       detached: true,
     });
