@@ -8,7 +8,8 @@ function hang() {
 /** Fills the heap with small arrays until the thread has none left. */
 function hoard() {
   const hoarded = [];
-  for (;;) hoarded.push(new Array(64).fill(hoarded.length));
+  // With small arrays, Node lets the thread grow far beyond its limit.
+  for (;;) hoarded.push(new Array(100_000).fill(hoarded.length));
 }
 
 const child = defineAgent({

@@ -61,11 +61,7 @@ describe("a worker that dies", () => {
     expectNothingLost(mesh);
   });
 
-  test("out of memory: the worker is replaced, the process lives on", ({ skip }) => {
-    skip(
-      !process.versions.node.startsWith("20."),
-      "Node 24 aborts the process when any Worker fills its heap this fast",
-    );
+  test("out of memory: the worker is replaced, the process lives on", () => {
     const script = `
       import { createMesh } from ${JSON.stringify(new URL("../../dist/index.js", import.meta.url).href)};
       const mesh = await createMesh({
