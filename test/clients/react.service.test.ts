@@ -7,7 +7,7 @@ import { testWith } from "../support/programs.ts";
 import { projectWith, ROOT } from "../support/project.ts";
 
 const test = testWith("chromium");
-const PACKAGES = ["@vitejs", "express", "fastify", "react", "react-dom", "tsx", "vite", "zod"];
+const PACKAGES = ["@vitejs", "express", "fastify", "react", "react-dom", "vite", "zod"];
 
 function project() {
   const made = projectWith({});
@@ -20,7 +20,7 @@ test("the board has logins, members, presence, cursors and optimistic moves", as
   const { directory, node } = project();
   cpSync(join(ROOT, "examples/board"), directory, { recursive: true });
   const [server, open, types] = await Promise.all([
-    startServer(["--import", "tsx", "server.ts"], directory),
+    startServer(["server.ts"], directory),
     browse(),
     node(join(ROOT, "node_modules/typescript/bin/tsc")),
   ]);
