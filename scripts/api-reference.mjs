@@ -3,8 +3,8 @@
 //   node scripts/api-reference.mjs --print   prints it instead
 import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { SyntaxKind } from "typescript/unstable/ast";
-import { API, SymbolFlags } from "typescript/unstable/sync";
+import { SyntaxKind } from "typescript/ast";
+import { API, SymbolFlags } from "typescript/sync";
 import { SELECTION } from "./api-selection.mjs";
 
 const ROOT = fileURLToPath(new URL("../", import.meta.url));
@@ -146,7 +146,7 @@ function pageOf(project) {
 
 const api = new API({ cwd: ROOT });
 try {
-  const snapshot = api.updateSnapshot({ openProjects: [`${ROOT}tsconfig.build.json`] });
+  const snapshot = api.createSnapshot({ openProjects: [`${ROOT}tsconfig.build.json`] });
   const page = pageOf(snapshot.getProjects()[0]);
   if (process.argv.includes("--print")) process.stdout.write(page);
   else writeFileSync(`${ROOT}docs/api.md`, page);
