@@ -104,8 +104,8 @@ export class MessageTrace {
     doubles[double + CAUSE_F64] = cause;
     doubles[double + LAMPORT_F64] = lamport;
     doubles[double + CREATED_F64] = createdMs;
-    words[word + SOURCE] = source;
-    words[word + TARGET] = target;
+    words[word + SOURCE] = source | 0;
+    words[word + TARGET] = target | 0;
     words[word + CAUSED_BY] = causedBy;
     words[word + CAUSED_ON] = causedOn;
   }
