@@ -71,13 +71,14 @@ export class Cast {
   }
 
   #enter(first: number, count: number, models: readonly AgentCell[]): AgentCell[] {
+    const { hiddenClasses } = this.#parts.thread;
     const behaviors = models.flatMap(({ handlers }) => understudiesOf(handlers));
     return Array.from({ length: count }, (_, i) => {
       const cell = new AgentCell(models[0].host, first + i, behaviors[i % behaviors.length]);
       cell.state = { values: this.values, turns: i, target: NOBODY } satisfies Lines;
       cell.hasReceived = true;
       // An agent has them once it has awaited something.
-      if (i % 3 === 0) cell.extras = new CellExtras();
+      if (i % 3 === 0) cell.extras = hiddenClasses.keep("extras", new CellExtras());
       this.#parts.cells.set(cell.self, cell);
       return cell;
     });

@@ -4,12 +4,13 @@ import type { ThreadContext } from "../thread/context.ts";
 const EARLIEST_MS = 2000;
 const LATEST_MS = 30;
 /** The pause after a rehearsal, in which V8 compiles on its own threads, ms. */
-const PAUSE_MS = 15;
+const PAUSE_MS = 4;
 /** The longest rehearsal, ms, and its most as a share of the time until T. */
 const LONGEST_MS = 8;
 const MAX_SHARE = 1 / 10;
-/** The most rehearsals for one T. */
-const MAX_REHEARSALS = 32;
+/** The most rehearsals for a thread's first T, and for a later one, when most of the code is still compiled. */
+const FIRST_REHEARSALS = 64;
+const LATER_REHEARSALS = 12;
 /** For this long after a T with rehearsals, the compiled code is taken to be there, ms. */
 const WARM_MS = 5000;
 
@@ -32,9 +33,9 @@ export class RehearsalSchedule {
   /** Schedules the rehearsals for `atMs`, none of them before `fromMs`. Both are ms of the mesh clock. */
   before(atMs: number, fromMs: number, play: Play): void {
     if (Math.abs(atMs - this.#rehearsedMs) < WARM_MS) return;
+    let left = Number.isFinite(this.#rehearsedMs) ? LATER_REHEARSALS : FIRST_REHEARSALS;
     this.#rehearsedMs = atMs;
     const thread = this.#thread;
-    let left = MAX_REHEARSALS;
     const onTimer = (): void => {
       const untilTMs = atMs - thread.refreshClock();
       if (untilTMs < LATEST_MS) return;

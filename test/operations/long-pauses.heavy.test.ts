@@ -10,7 +10,7 @@ import { expect, test } from "vitest";
 const PROGRAM = fileURLToPath(new URL("../support/pause-between-operations.mjs", import.meta.url));
 /** What every operation runs for each agent. Without kept objects, a collection discards all of these. */
 const FOR_EACH_AGENT =
-  /SectorCoordinator|OpenParts|PartSender|PartTurns|ActRunner|ArrivalPlanner|SectorProgress|ActBatch|OperationTurns/;
+  /SectorCoordinator|OpenParts|PartSender|PartTurns|ActRunner|ArrivalPlanner|SectorProgress|ActBatch|Burst|OperationTurns/;
 
 /** The functions that the collections have deoptimized. `control` is one that they must. */
 async function discardedIn(fleet) {
