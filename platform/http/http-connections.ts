@@ -108,6 +108,8 @@ export class HttpConnections {
     if (known !== undefined) return known;
     const options = {
       connections: this.#perOrigin,
+      // With HTTP/2 all requests share one connection, so its end or its silence would fail them together.
+      allowH2: false,
       ...(this.#keepAliveMs === 0 ? { pipelining: 0 } : { keepAliveTimeout: this.#keepAliveMs }),
       // One deadline covers the whole request. undici's own timers have a resolution of one second.
       headersTimeout: 0,

@@ -1,5 +1,6 @@
 // What all HTTP clients of the mesh share: retries, proxies, headers and logins. Every server is on loopback.
 import type { ServerResponse } from "node:http";
+import { createSecureServer } from "node:http2";
 import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { inspect } from "node:util";
@@ -190,6 +191,35 @@ describe("the pool", () => {
     proxy.refusals.push(0);
     expect((await failure(100)).code).toBe("MESH_REMOTE_TIMEOUT");
   });
+
+  test.each(["directly", "through a proxy"])(
+    "speaks HTTP/1.1 %s to a server that prefers HTTP/2",
+    async (way) => {
+      const versions = [];
+      const server = createSecureServer(
+        { ...selfSigned("localhost"), allowHTTP1: true },
+        (request, response) => {
+          versions.push(request.httpVersion);
+          response.end();
+        },
+      );
+      await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+      onTestFinished(() => void server.close());
+      const { port } = server.address() as AddressInfo;
+      await using proxy = await startProxy(port);
+      useProxy(way === "directly" ? {} : { HTTPS_PROXY: proxy.url });
+      const pool = new HttpPool({ connections: 2, maxResponseBytes: 1000, insecure: true });
+      await pool.send({
+        method: "GET",
+        url: `https://localhost:${port}/`,
+        headers: {},
+        timeoutMs: 20_000,
+      });
+      await pool.close();
+      expect(versions).toEqual(["1.1"]);
+      expect(proxy.seen).toHaveLength(way === "directly" ? 0 : 1);
+    },
+  );
 
   test("connects directly to hosts in NO_PROXY, and follows no redirect through a proxy", async () => {
     await using other = await startOtherSide((_, response) =>
