@@ -60,6 +60,12 @@ export class JoinedResults {
     return { number, bytes: bytes.length };
   }
 
+  /** Forgets the results that no node has fetched. Their timers would keep the process alive. */
+  close(): void {
+    for (const { cancel } of this.#offered.values()) cancel();
+    this.#offered.clear();
+  }
+
   #piece(number: number, from: number): Uint8Array {
     const offered = this.#offered.get(number);
     if (offered === undefined)

@@ -62,6 +62,11 @@ export class DistributedOpenOperations implements Operations, OtherNodes {
     local.operations.otherNodes = this;
   }
 
+  /** Call when this node has left the mesh. */
+  close(): void {
+    this.#results.close();
+  }
+
   list(): readonly OpenOperation[] {
     const { local, endpoint, nodes } = this.#ports;
     const own = local.operations.list().map((each) => ({ ...each, node: nodes.name }));
