@@ -15,3 +15,15 @@ test("a joined buffer is complete, and its memory is not shared until it is rele
     if (i % 3 === 2) for (const [joined] of open.splice(0, 1 + (i % 5))) memory.release(joined);
   }
 });
+
+test("a small buffer that shares its memory with others, as in Node's pool, is never taken for a pooled one", () => {
+  const memory = new BufferPool();
+  const shared = new Uint8Array(1 << 17).fill(7);
+  for (let at = 0; at < 4096; at += 8) {
+    const small = shared.subarray(at, at + 100);
+    behind([Buffer.alloc(8, 1)], small);
+    memory.release(small);
+    memory.join(Buffer.alloc(8, 2), Buffer.alloc(1 << 16, 3));
+  }
+  assert.isTrue(shared.every((byte) => byte === 7));
+});

@@ -5,6 +5,9 @@ const MAX_BUFFERS = 16;
 /** Bytes reserved at the front of a buffer for the link header, signature and certificates. */
 const HEADROOM = 1_024;
 
+/** The memory that pools have allocated. Size would not tell it from Node's own pool, which other buffers share. */
+const pooled = new WeakSet<ArrayBufferLike>();
+
 /**
  * Buffer pool for frames that are kept for retransmission, up to half a megabyte every 10 ms. Discarding that much
  * would trigger full garbage collections, which take longer than writing the frames.
@@ -50,10 +53,12 @@ export function behind(parts: readonly Uint8Array[], joined: Uint8Array): Uint8A
 }
 
 function hasHeadroom({ buffer, byteOffset }: Uint8Array): boolean {
-  return buffer.byteLength >= LARGE && byteOffset === HEADROOM;
+  return byteOffset === HEADROOM && pooled.has(buffer);
 }
 
 /** Rounds the size up to a power of two, so that the buffer fits other frames too. */
 function newMemory(length: number): Uint8Array {
-  return Buffer.allocUnsafeSlow(2 ** Math.ceil(Math.log2(length)));
+  const memory = Buffer.allocUnsafeSlow(2 ** Math.ceil(Math.log2(length)));
+  pooled.add(memory.buffer);
+  return memory;
 }
