@@ -233,6 +233,7 @@ export class CellStarter {
     if (!this.#parts.contextIntegrity.isWhole(cell)) return;
     this.#hooks.roles.started(cell.self);
     if (mailboxes.depth[cell.self] > 0) runQueue.push(cell.self);
+    cell.extras?.beforeFirstTurn?.();
   }
 
   #failedToStart(cell: AgentCell, error: unknown): void {

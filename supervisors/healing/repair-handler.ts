@@ -55,10 +55,12 @@ export class RepairHandler {
       // The context that it loads or adopts now becomes the reference.
       this.#parts.contextIntegrity.forget(agent);
       const ready = this.#parts.lifecycle.restart(agent);
-      // This runs before its first turn: requests are handled between turns, and it follows `init` directly.
       const inform = (): void => this.#inform(agent, shared, expectedHash, agent - from, treated);
-      if (ready === undefined) inform();
-      else starting.push(ready.then(inform));
+      const cell = this.#parts.cells.cellOf(agent);
+      // Requests are handled between turns. After an `init` that awaits, a turn could come before `ready` resolves.
+      if (ready === undefined || cell === undefined) inform();
+      else cell.more.beforeFirstTurn = inform;
+      if (ready !== undefined) starting.push(ready);
     }
     const broughtHome = this.#parts.roles.restoreOwnLead(clusterOf(view.topology, from));
     await Promise.all(starting);
