@@ -59,6 +59,8 @@ export class ActBatch {
   #receiversLeftMs = 0.5;
   /** The batch continues in the next cycle once this many turns await a promise. */
   #mostSuspended = 0;
+  /** The thread's sequence number before this cycle's acts. */
+  #sequenceBefore = 0.5;
   readonly #work = (mostSuspended: number): number => this.#run(mostSuspended);
   readonly #afterSector = (sector: number): void => this.#serveSector(sector);
 
@@ -104,6 +106,7 @@ export class ActBatch {
     // A stable sort, so each agent's operations keep their order.
     const due = this.#due.sort((a, b) => a.part.sector - b.part.sector);
     this.#mostSuspended = mostSuspended;
+    this.#sequenceBefore = this.#thread.sequence;
     burst.begin();
     while (due.length > 0 && this.#act(due[0])) {
       const { part } = due.shift() as Due;
@@ -156,6 +159,8 @@ export class ActBatch {
   /** A receiver that fails restarts agents of its own sector only, so it cuts off no held turn. */
   #serveSector(sector: number): void {
     if (this.#due[0]?.part.sector === sector) return;
+    // Until something has been sent, the mailboxes have only other work, which must not delay timers and lanes.
+    if (this.#thread.sequence === this.#sequenceBefore) return;
     const { agentsPerSector } = this.#thread.view.topology;
     const from = sector * agentsPerSector;
     this.#serve({ from, to: from + agentsPerSector }, false);
