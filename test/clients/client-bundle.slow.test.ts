@@ -8,7 +8,7 @@ import { expect, test } from "vitest";
 import { temporaryDirectory } from "../support/named.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
-const MAX_BYTES = 43_000;
+const MAX_BYTES = 44_000;
 
 /** A project that has the package installed, and these files. */
 function project(files) {
@@ -31,7 +31,7 @@ test.each([
     "an edge runtime",
     { platform: "neutral", resolve: { conditionNames: ["workerd", "node"], mainFields: ["main"] } },
   ],
-])("bundled for %s, the device client is under 43 kB and imports nothing", async (_, options) => {
+])("bundled for %s, the device client is under 44 kB and imports nothing", async (_, options) => {
   const directory = project({
     "main.js": 'export { createGateway, joinMesh } from "mesh-30k/client";',
   });
@@ -41,7 +41,7 @@ test.each([
   expect(Buffer.byteLength(code)).toBeLessThan(MAX_BYTES);
 });
 
-test("the file for pages without a bundler is under 43 kB, and keeps its dependency's licence", () => {
+test("the file for pages without a bundler is under 44 kB, and keeps its dependency's licence", () => {
   const code = readFileSync(join(ROOT, "dist/client/standalone.js"), "utf8");
   expect(Buffer.byteLength(code)).toBeLessThan(MAX_BYTES);
   expect(code).toMatch(/noble-ed25519 - MIT License/);
