@@ -12,7 +12,7 @@ export const SELECTION = [
     text: "Import from `mesh-30k`. [Getting started](first-mesh.md) is the guide.",
     names: {
       createMesh: "first overload",
-      MeshOptions: ["kinds", "dataDir", "store", "maxActive", "llm", "watch", "log"],
+      MeshOptions: ["kinds", "dataDir", "store", "maxActive", "llm", "watch"],
       Mesh: ["status", "stop"],
     },
   },
@@ -59,7 +59,7 @@ export const SELECTION = [
     text: "A mesh with kinds has these methods. A handle has one method for each action of its kind. [Acting at T](timed-operations.md) explains `all`.",
     names: {
       NamedAccess: WHOLE,
-      CallOptions: ["timeoutMs", "signal", "idempotencyKey", "create", "user"],
+      CallOptions: ["timeoutMs", "signal", "idempotencyKey", "user"],
       WatchAccess: WHOLE,
       Watch: WHOLE,
       EventAccess: WHOLE,

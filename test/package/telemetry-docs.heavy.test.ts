@@ -22,9 +22,9 @@ beforeAll(() => {
 
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-function run(name: string): string {
+function run(...args: string[]): string {
   const options = { cwd: folder, encoding: "utf8", timeout: 30_000 } as const;
-  const done = spawnSync(process.execPath, [name], options);
+  const done = spawnSync(process.execPath, args, options);
   assert.equal(done.status, 0, done.stdout + done.stderr);
   return done.stdout;
 }
@@ -61,11 +61,15 @@ test("the example prints the spans of one trace, with the parents shown in the d
 
 test("without an SDK, OpenTelemetry is not loaded on main or in a worker", () => {
   writeFileSync(
+    join(folder, "note-modules.js"),
+    `import { registerHooks } from "node:module";
+     globalThis.specifiers = [];
+     registerHooks({ resolve: (name, context, next) => (specifiers.push(name), next(name, context)) });`,
+  );
+  writeFileSync(
     join(folder, "plain.js"),
-    `import Module from "node:module";
-     import { defineAgent, ready } from "mesh-30k";
-     export const loaded = () =>
-       Object.keys(Module._cache).filter((path) => path.includes("opentelemetry"));
+    `import { defineAgent, ready } from "mesh-30k";
+     export const loaded = () => specifiers.filter((name) => name.includes("opentelemetry"));
      export default defineAgent({ init: () => ({}), receive: () => ready(loaded()) });`,
   );
   writeFileSync(
@@ -83,5 +87,5 @@ test("without an SDK, OpenTelemetry is not loaded on main or in a worker", () =>
      console.log(loaded().length > 0);
      await mesh.stop();`,
   );
-  assert.equal(run("without.js"), "[[],[]]\ntrue\n");
+  assert.equal(run("--import", "./note-modules.js", "without.js"), "[[],[]]\ntrue\n");
 });
