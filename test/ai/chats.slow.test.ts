@@ -156,9 +156,11 @@ describe("an error in the middle of a response", () => {
 describe.each(Object.keys(MODELS))("a retry with %s", (provider) => {
   test("continues after a payment instead of repeating it, unless it names the message", async () => {
     const calls = [call("look"), call("pay"), call("pay")];
+    // `fetch` drops what is unread when a connection breaks, so the break waits until the word is shown.
+    const seen = gate();
     const replies = [
       { calls },
-      { words: ["Pa"], breaks: true },
+      { words: ["Pa", seen.opened], breaks: true },
       { status: 401 },
       { words: ["Paid"] },
     ];
@@ -167,6 +169,8 @@ describe.each(Object.keys(MODELS))("a retry with %s", (provider) => {
     await it.ended();
     for (const [index, { id }] of it.approvals().entries())
       await it.chat.approve({ id, approved: index === 0 });
+    await it.drafted("Pa");
+    seen.open();
     await it.ended();
     await it.chat.regenerate();
     await it.ended();
