@@ -346,6 +346,18 @@ export interface AttemptHooks {
   outlastTurn(agent: number): () => void;
 }
 
+/** What main journals of the events of `ctx.emit`. Both kinds of entry wait for the checkpoint. Implemented by `EventEntries`. */
+export interface EventJournalHooks {
+  /** The share of their limit that the entries which wait for room take. */
+  readonly fill: number;
+  /** Journals an EVENT frame. It replaces one of the same name. */
+  keep(frame: Uint8Array): void;
+  /** Ends an event, whose listeners have finished. */
+  end(origin: number, sequence: number): void;
+  /** Requests a write, and calls `then` when all of that is on disk. Without `fail`, it waits for a failing disk. */
+  whenWritten(then: () => void, fail?: (error: Error) => void): void;
+}
+
 /** This thread's side of the journal. Implemented by `ThreadJournal`. */
 export interface JournalHooks {
   /** The value of `operation` in this thread's durable messages. */
@@ -375,8 +387,8 @@ export interface JournalHooks {
   noteShown(): void;
   /** The number of such calls on all threads, modulo 2^32. */
   readonly shownCount: number;
-  /** On main: ends a marked event, whose listeners have run. */
-  heard(origin: number, sequence: number): void;
+  /** Only main uses it. */
+  readonly events: EventJournalHooks;
   /** Makes `onDisk` in the open cycle wait for the other threads too. False if there is no space. */
   includeOtherThreads(): boolean;
   /** Requeues an agent once the ring has space. */

@@ -13,7 +13,7 @@
  * `priority` holds the priority in bits 0–1 and, in an ANSWER or ACK, the trinary state + 1 in bits 2–3. Times are ms
  * of the mesh clock; a deadline of 0 means never. `payload` is the number of bytes after the header or, with flag
  * REFERENCE, the position in the source thread's payload store. `release` carries an inline number when flag NUMBER is
- * set, and otherwise a child's stamp or a caller's tier. HEARTBEAT and ACK frames have their own layout from offset 16 on.
+ * set, and otherwise a child's stamp, a caller's tier or an event's sector. HEARTBEAT and ACK frames have their own layout from offset 16 on.
  */
 
 export const FRAME_BYTES = 64;
@@ -96,6 +96,8 @@ export const FrameFlag = {
   REDELIVERED: 64,
   /** An ASK that is a liveness probe. The runtime answers it in the agent's turn without calling the handler. */
   PROBE: 256,
+  /** An EVENT that an act has emitted. It shares the bit of PROBE, which only an ASK has. */
+  OF_ACT: 256,
   /** The last 25 bytes of the frame, after the payload, identify the sender's trace span. Not for an OPERATION. */
   TRACED: 512,
   /** Main is notified when the message finishes, with any outcome: `operation` is the receipt. Not for an ASK. */

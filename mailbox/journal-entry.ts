@@ -3,7 +3,7 @@
  * multiple of 8 bytes. Words 0 and 1 are the length and the kind, as in a frame.
  *
  *   ACCEPT   a durable or marked message, whole: its frame (`frame.ts`), with its origin in `operation`
- *   EVENT    a marked event, in the same way
+ *   EVENT    an event that is marked or waits for a listener, in the same way
  *
  *   word 0        1      2       3       4
  *        ├ length ┼ kind ┼ agent ┼ bytes ┼ snapshot …                STATE
@@ -59,7 +59,7 @@ export const FLUSH_BYTES: number = ENTRY_BYTES + 8;
 export const EntryKind = {
   /** `FrameKind.TELL` */
   ACCEPT: 5,
-  /** `FrameKind.EVENT`. It is kept until its listeners have run, and a DONE names it. */
+  /** `FrameKind.EVENT`. It is kept until its listeners have succeeded, and a DONE names it. */
   EVENT: 17,
   /** The newest snapshot of an agent. */
   STATE: 32,

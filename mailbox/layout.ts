@@ -87,7 +87,7 @@ export const CONTROL_RESUMED = 39;
 export const CONTROL_FROZEN = 44;
 /** The freeze number once the thread's lanes are empty; negative if custody has no space for what is left; else 0. */
 export const CONTROL_QUIET = 45;
-/** Number of timers and spawned children that a frozen thread could not save, and that the cut therefore lacks. */
+/** Number of timers, spawned children and events that a frozen thread could not save, and that the cut therefore lacks. */
 export const CONTROL_UNKEPT = 46;
 /** Float64 index, within the control block, of the last committed cycle. */
 export const CONTROL_COMMITTED_F64 = 20;
@@ -139,6 +139,8 @@ export const CONTROL_LEASE_END_F64 = 87;
 /** Float64 indices, on the main thread: start and end of the last debugger pause, ms of the mesh clock. */
 export const CONTROL_DEBUG_FROM_F64 = 88;
 export const CONTROL_DEBUG_UNTIL_F64 = 89;
+/** Float64 index, on the main thread: how many times its limit the backlog of events has, rounded down. */
+export const CONTROL_EVENT_FILL_F64 = 90;
 /** Float64 index of a ring with the start and end of the last {@link STALLS_KEPT} stalls, ms of the mesh clock. */
 export const CONTROL_STALLS_F64 = 96;
 export const STALLS_KEPT = 64;

@@ -2,7 +2,7 @@
  * The shared memory of the overflow, and what all threads read from it.
  *
  *   ├ by thread: BYTES  MESSAGES  FROZEN_MS (f64, a cache line each) ┼ rows of names (i32) ┼
- *   ┼ by row: delay (f64) ┼ credit (i32) ┼ call depth (u8) ┤
+ *   ┼ by row: delay (f64) ┼ credit (i32) ┼ call depth (u8) ┼ backlog of events (u8) ┤
  */
 import { FRAME_BYTES } from "./frame.ts";
 import { OVERFLOW_CHUNK_BYTES } from "./overflow-space.ts";
@@ -40,7 +40,7 @@ const THREAD_DOUBLES = 16;
 /** Entries of the table of names, and how many of them a name may use. */
 const NAME_ENTRIES = 65_536;
 const NAME_PROBES = 4;
-const ROW_BYTES = 13;
+const ROW_BYTES = 14;
 
 /** The size and place of a mesh's overflow. */
 export interface OverflowOptions {
@@ -127,6 +127,8 @@ export class OverflowGauge {
   readonly credits: Int32Array;
   /** By row: how many agents await each other down to this one, as of its latest message. Kept only under pressure. */
   readonly callDepths: Uint8Array;
+  /** By row: 1 while a listener is behind with the agent's events. Main sets it. */
+  readonly hasEventBacklog: Uint8Array;
   readonly limitBytes: number;
   readonly #limitMessages: number;
   readonly #threads: Float64Array;
@@ -142,6 +144,7 @@ export class OverflowGauge {
     this.delayedUntilMs = new Float64Array(gauge, rowsAt, rows);
     this.credits = new Int32Array(gauge, rowsAt + rows * 8, rows);
     this.callDepths = new Uint8Array(gauge, rowsAt + rows * 12, rows);
+    this.hasEventBacklog = new Uint8Array(gauge, rowsAt + rows * 13, rows);
   }
 
   get bytes(): number {
@@ -165,6 +168,7 @@ export class OverflowGauge {
   /** For a row that gets another agent. */
   clearRow(row: number): void {
     this.delayedUntilMs[row] = 0;
+    this.hasEventBacklog[row] = 0;
     Atomics.store(this.credits, row, 0);
   }
 

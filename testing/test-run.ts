@@ -17,13 +17,14 @@ import { addressesNamedAgents } from "../operations/orchestrator/stop-queries.ts
 import { readOptions } from "../runtime/config/options.ts";
 import { readRemoteKinds } from "../runtime/config/remote-kinds.ts";
 import { withJoinTokens } from "../runtime/data/join-tokens.ts";
-import { serviceOptions } from "../runtime/main/service-options.ts";
+import { checkEvent, serviceOptions } from "../runtime/main/service-options.ts";
 import type { StoredThreats } from "../supervisors/safeguards/threats-file.ts";
 import { type DrivenPorts, drivenMesh } from "./driven-mesh.ts";
 import { type Driver, startDriver } from "./driver.ts";
 import { ARMED_MS, FaultInjector } from "./fault-injector.ts";
 import { FAULT_MIXES } from "./fault-mixes.ts";
 import { lazyLog } from "./lazy-log.ts";
+import { ListenerErrors } from "./listener-errors.ts";
 import { OpenCalls } from "./open-calls.ts";
 import { type Code, checkDuration, readCode, readDowntime, type TestSettings } from "./options.ts";
 import { Disk } from "./simulator/disk.ts";
@@ -69,6 +70,7 @@ export class TestRun {
   readonly #watches: LocalWatches;
   /** In a strict mesh, the warnings that have not failed the test yet: their codes, by text. */
   readonly #mistakes = new Map<string, MistakeCode>();
+  readonly #listenerErrors = new ListenerErrors();
   readonly #emptyDisk: () => JournalDisk;
   #code: Code;
   #process!: VirtualProcess;
@@ -122,7 +124,11 @@ export class TestRun {
       calls,
       realWaitMs,
       process,
-      outsideWaits: () => [...process().outsideWaits(), ...this.#network.outsideWaits],
+      outsideWaits: () => [
+        ...process().outsideWaits(),
+        ...this.#network.outsideWaits,
+        ...(calls.isAwaited ? [] : process().listenerWaits()),
+      ],
       onStep: () => this.#onStep(),
     });
     const wake = (): void => this.#driver.wake();
@@ -268,6 +274,7 @@ export class TestRun {
   }
 
   #throwMistakes(): void {
+    this.#listenerErrors.throwAssertion();
     const [code] = this.#mistakes.values();
     if (code === undefined) return;
     const text = [...this.#mistakes.keys()].join("\n");
@@ -275,12 +282,15 @@ export class TestRun {
     throw new MeshError(code, text);
   }
 
-  #on(event: keyof MeshEvents, listener: (detail: unknown) => void): () => void {
-    const add = (process: VirtualProcess) => process.on(event, listener);
+  #on(event: keyof MeshEvents, given: (detail: unknown) => void): () => void {
+    checkEvent(event, given);
+    const listener = event === "emit" ? this.#listenerErrors.watch(given) : given;
+    const add = (process: VirtualProcess) => process.on(event, listener as typeof given);
     const subscription = { add, remove: add(this.#process) };
     this.#subscriptions.add(subscription);
     return () => {
       this.#subscriptions.delete(subscription);
+      this.#listenerErrors.unwatch(given);
       subscription.remove();
     };
   }
@@ -338,9 +348,11 @@ export class TestRun {
 
   async #end(deadlineMs: number = DRAIN_MS): Promise<void> {
     this.#isEnded = true;
+    this.#process.main.events.outbox.onStopCalled();
     this.#watches.closeAll();
     await this.stop(deadlineMs).finally(() => this.#configured.abort());
     this.#throwMistakes();
+    this.#listenerErrors.throwUnresolved();
   }
 
   /** Stops the process gracefully. */
@@ -372,7 +384,13 @@ export class TestRun {
       }
       await this.#within(STOP_GRACE_MS, process.stopWorkers());
       await process.saveLeftovers();
-      await driver.pass(STOP_GRACE_MS, () => process.isWritten);
+      const { outbox } = process.main.events;
+      await driver.pass(
+        Math.max(0, endMs - this.machine.time.currentMs),
+        () => !outbox.isWorking(),
+      );
+      outbox.storeAll();
+      await driver.pass(STOP_GRACE_MS, () => process.isWritten && !process.hasUnwrittenEvents);
     } finally {
       this.#calls.abandon(new MeshStoppedError());
       this.#network.reset();

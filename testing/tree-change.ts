@@ -4,7 +4,7 @@ import { hasSameNames, needsMove } from "../coordination/topology/tree-move.ts";
 import { withRefs } from "../runtime/config/named-topology.ts";
 import { readOptions } from "../runtime/config/options.ts";
 import { moveSnapshot, snapshotToMove } from "../runtime/start/move-snapshot.ts";
-import { eventsOfJournal, recoverJournal } from "../storage/journal/journal-recovery.ts";
+import { recoverJournal } from "../storage/journal/journal-recovery.ts";
 import { withOtherTree } from "./options.ts";
 import type { NextTree } from "./test-mesh-api.ts";
 import type { Machine } from "./virtual-process.ts";
@@ -29,9 +29,6 @@ export function planTreeChange(machine: Machine, next: NextTree): () => Cut | un
         machine.time.dateMs(),
       );
       moved = moveSnapshot(cut, to, options).cut;
-      // The new journal does not have them.
-      const events = eventsOfJournal(recovered, machine.time.dateMs());
-      machine.movedEvents = events.map((event) => ({ ...event, origin: 0 }));
     }
     const kept = from !== undefined && hasSameNames(from, to) ? from.refs?.table : undefined;
     machine.options = withRefs(options, moved?.topology.refs ?? kept);

@@ -33,7 +33,6 @@ import { behaviorOf, catalogOf, type MainModule } from "../runtime/modules/behav
 import { checkStarted } from "../runtime/start/start-check.ts";
 import { AdapterServices } from "../runtime/workers/adapter-services.ts";
 import { journalRingBytes } from "../storage/journal/journal.ts";
-import type { StoredEvent } from "../storage/journal/journal-recovery.ts";
 import { journalStoppedWorkers } from "../storage/journal/stopped-workers.ts";
 import { checkRestored, unrestoredStatus } from "../storage/restore-check.ts";
 import type { ThreatStore } from "../supervisors/safeguards/threats-file.ts";
@@ -66,8 +65,6 @@ export interface Machine {
   readonly chance: SeededRandom;
   readonly log: Log & { read(): readonly LogEntry[] };
   journalDisk: JournalDisk;
-  /** The journal's events after a change of the tree, whose next process starts from a snapshot. */
-  movedEvents?: StoredEvent[];
   readonly conflictDisk: Disk;
   readonly threatStore: ThreatStore;
   readonly store: AgentStore;
@@ -163,7 +160,6 @@ export class VirtualProcess
       () => this.#host.isAlive,
     );
     this.#journal = journal;
-    journal.events.push(...(machine.movedEvents?.splice(0) ?? []));
     const from = snapshot ?? journal.cut;
     this.#restored = from?.snapshots.map(({ agent }) => agent) ?? [];
     const memory = modules.map(({ shared }) => shared);
@@ -394,6 +390,17 @@ export class VirtualProcess
         findOutsideWaits(dispatcher, this.#namedCalls[thread].open, found);
     }
     return found;
+  }
+
+  /** A key for each promise of a listener of `ctx.emit` that is open. */
+  listenerWaits(): string[] {
+    const calls = this.main.events.outbox.openCalls();
+    return Array.from(calls, ({ agent, startedMs }) => `listener ${agent} ${startedMs}`);
+  }
+
+  /** Whether entries about events wait for room in the journal's ring. */
+  get hasUnwrittenEvents(): boolean {
+    return this.main.dispatcher.journal?.events.isWaiting === true;
   }
 
   /** The worker that runs an agent, or would run a named agent that is not active. */

@@ -37,6 +37,7 @@ import {
 } from "./call-offloader.ts";
 import { letterHeaderOf } from "./call-stub.ts";
 import { checkDiscardFilter } from "./discard-filter.ts";
+import { EventLetters, type FailedEvent } from "./event-letters.ts";
 import { type FailedCall, FailedCalls } from "./failed-calls.ts";
 import { RecentLetters } from "./recent-letters.ts";
 import { type ReplayFilter, replayAll } from "./replay-all.ts";
@@ -109,6 +110,7 @@ export class DeadLetterStore implements DeadLetters {
     this.#evicted++;
     if (storedId !== undefined) this.#offloader?.release([storedId]);
   });
+  readonly #events = new EventLetters();
   /** Undefined in a mesh without named agents. */
   #offloader: CallOffloader | undefined;
   /** Settles when the latest replay that waits for the store has been resent. Later replays must not overtake it. */
@@ -197,29 +199,45 @@ export class DeadLetterStore implements DeadLetters {
     this.#host.onLetter(letter);
   }
 
+  get hasRoomForEvent(): boolean {
+    return !this.#events.isFull;
+  }
+
+  /** Takes the letter of an event, whose payload is a {@link FailedEvent}. `isStored`: the mesh has a journal. */
+  addEvent(record: CutDeadLetter, isStored: boolean): void {
+    this.#total[record.reason]++;
+    this.#window[record.reason]++;
+    this.#host.store(record);
+    const letter = this.#letterOf(record, this.#host.decode(record), isStored);
+    this.#events.add({ letter, record, isOrphan: false });
+    this.#host.onLetter(letter);
+  }
+
   #keep(stored: StoredLetter, message: unknown, isRestored = false): void {
     const { target, reason } = stored.letter;
     const isFailedCall =
       isName(this.#host, target) && Array.isArray(message) && !isExpendable(reason);
-    if (!isFailedCall) this.#stored.add(stored);
+    if (reason === "listener-failed") this.#events.add(stored);
+    else if (!isFailedCall) this.#stored.add(stored);
     else if (isRestored) this.#calls.restore(failedCallOf(stored, message));
     else this.#calls.set(failedCallOf(stored, message));
   }
 
   /** The letters that have a record. */
   #allKept(): FailedCall[] {
-    const kept: FailedCall[] = [...this.#stored.all(), ...this.#calls.all()];
+    const kept: FailedCall[] = [...this.#stored.all(), ...this.#calls.all(), ...this.#events.all()];
     return kept.sort((a, b) => a.letter.id - b.letter.id);
   }
 
   #kept(id: number): FailedCall | undefined {
-    return this.#calls.get(id) ?? this.#stored.get(id);
+    return this.#calls.get(id) ?? this.#stored.get(id) ?? this.#events.get(id);
   }
 
   /** Removes a letter that has a record from the list. */
   #forget(id: number): void {
     this.#stored.delete(id);
     this.#calls.delete(id);
+    this.#events.delete(id);
     this.#unlist(id);
   }
 
@@ -303,7 +321,8 @@ export class DeadLetterStore implements DeadLetters {
     callerGaveUp = false,
   ): DeadLetter {
     const host = this.#host;
-    const recipient = recipientOf(host, target, message);
+    const failed = reason === "listener-failed" ? (message as FailedEvent | undefined) : undefined;
+    const recipient = failed?.event.agent ?? recipientOf(host, target, message);
     const hasHeader =
       isName(host, recipient) && Array.isArray(message) && message[1] === HEADER_VERB;
     const letter: DeadLetter = {
@@ -315,6 +334,7 @@ export class DeadLetterStore implements DeadLetters {
       sequence,
       priority,
       message: hasHeader ? message.toSpliced(1, 2) : message,
+      ...(failed && { message: failed.event, error: failed.error }),
       ...(isStored && { durable: true }),
       ...(callerGaveUp && { callerGaveUp }),
       ...(hasHeader && typeof message[2]?.run === "string" && { run: message[2].run }),

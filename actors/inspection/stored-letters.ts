@@ -35,6 +35,15 @@ export class StoredLetters {
     this.#maxBytes = maxBytes;
   }
 
+  get count(): number {
+    return this.#byId.size;
+  }
+
+  /** The size of their encoded messages. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   add(stored: StoredLetter): void {
     this.#byId.set(stored.letter.id, stored);
     this.#bytes += bytesOf(stored.record);

@@ -255,7 +255,7 @@ export class ActorHost implements CellHost {
       throw new InvalidOptionError("name", name, "the name of an event, before its value");
     const event: EmittedEvent = { agent: cell.label, name, value };
     const { staged, events } = this.#outbox;
-    const length = events.encode(event, staged.eventBytes);
+    const length = events.encode(cell, event, staged.eventBytes);
     if (cell.slot !== 0) {
       staged.addEvent(cell, length, this.#outbox.embargoOf(cell));
       return;

@@ -1,8 +1,10 @@
 import { PayloadTooLargeError, TurnLimitError } from "../../api/actor/errors.ts";
 import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
+import { sectorOf } from "../../coordination/topology/topology.ts";
 import type { WordMemory } from "../../mailbox/copy.ts";
 import { endOfEmbargo, NO_EMBARGO } from "../../mailbox/embargo.ts";
 import { FrameFlag, frameFlags } from "../../mailbox/frame.ts";
+import { CONTROL_EVENT_FILL_F64 } from "../../mailbox/layout.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
@@ -42,14 +44,29 @@ export class AgentEvents {
    * Encodes an event into the codec's scratch buffer and returns its length, bytes. `stagedBytes` are those of the events of open
    * turns. Throws what encoding throws, PayloadTooLargeError or TurnLimitError.
    */
-  encode(event: EmittedEvent, stagedBytes: number): number {
-    const { codec, plan } = this.#thread;
+  encode(cell: AgentCell, event: EmittedEvent, stagedBytes: number): number {
+    const { codec, plan, view } = this.#thread;
+    const fill = view.threadDoubles[0][CONTROL_EVENT_FILL_F64];
+    if (fill > 0) this.#checkBacklog(cell, event, fill);
     const length = codec.encode(event, "event");
     if (length > plan.maxPayloadBytes) throw new PayloadTooLargeError(length, plan.maxPayloadBytes);
     if (stagedBytes + this.waitingBytes + length <= MAX_WAITING_EVENT_BYTES) return length;
     throw new TurnLimitError(
       `the event ${JSON.stringify(event.name)} of ${event.agent} was refused, because ${MAX_WAITING_EVENT_BYTES} bytes of its worker's ` +
-        "events wait for their listeners; emit less at once, or make the listeners faster",
+        "events wait for the disk, the main thread or T; emit less at once, or make the listeners faster",
+    );
+  }
+
+  /**
+   * At the backlog's limit, only the turns of agents that have a backlog are refused. A throw outside a turn would crash the
+   * agent, so that waits for twice the limit, where every event is refused.
+   */
+  #checkBacklog({ self, slot }: AgentCell, { agent, name }: EmittedEvent, fill: number): void {
+    const hasBacklog = slot !== 0 && this.#thread.view.gauge.hasEventBacklog[self] === 1;
+    if (this.#thread.isRehearsing || (fill < 2 && !hasBacklog)) return;
+    throw new TurnLimitError(
+      `the event ${JSON.stringify(name)} of ${agent} was refused, because the backlog of events is full; ` +
+        'repair the listener of mesh.on("emit") that `health` reports, or make it faster',
     );
   }
 
@@ -63,8 +80,9 @@ export class AgentEvents {
     const isAct = isOfOperation && (operations.isActing(slot, self) || this.#thread.isRehearsing);
     // Only an act's events can leave before their turn is stored, and so repeat with it.
     const repeat = isAct ? frameFlags(view.custody.typeOf(slot)) & FrameFlag.REDELIVERED : 0;
-    const flags = isMarked ? FrameFlag.MARKED | repeat : 0;
-    this.#posts.event(self, from, at, length, embargo, flags, isMarked && !isAct);
+    const flags = (isMarked ? FrameFlag.MARKED | repeat : 0) | (isAct ? FrameFlag.OF_ACT : 0);
+    const sector = sectorOf(view.topology, cell.identity);
+    this.#posts.event(self, sector, from, at, length, embargo, flags);
     if (embargo !== NO_EMBARGO) {
       this.#embargoedBytes += length;
       this.#embargoEndMs = Math.max(this.#embargoEndMs, endOfEmbargo(embargo, nowMs));

@@ -1,6 +1,7 @@
 import type { WordMemory } from "../../mailbox/copy.ts";
 import { answerPriority, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import { copyHeader, emptyHeader, type Header, urgency } from "../../mailbox/header.ts";
+import { sectorField } from "../events/event-frame.ts";
 import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { NO_NAME } from "./call-targets.ts";
@@ -42,6 +43,8 @@ export class Posts {
   waitingEventBytes = 0;
   /** By agent: how many of its events wait for the disk. Its later ones stay behind them. */
   readonly #eventsForDisk = new Map<number, number>();
+  /** The events that wait for the disk, and have found no room in custody. */
+  readonly #unstagedEvents = new Set<WaitingSend>();
   readonly #thread: ThreadContext;
   readonly #hooks: Pick<Hooks, "journal">;
   readonly #frames: FrameRouter;
@@ -233,26 +236,28 @@ export class Posts {
 
   /**
    * Sends main an agent's event, whose `length` encoded bytes are at word `at` of `from`. With the flag MARKED, the journal keeps
-   * it until its listeners have run. For `embargo`, see `mailbox/embargo.ts`. `onDisk`: it leaves only once the open cycle is on disk.
+   * it until its listeners have succeeded, and without OF_ACT it leaves only once the open cycle is on disk. For `embargo`, see
+   * `mailbox/embargo.ts`.
    */
   event(
     agent: number,
+    sector: number,
     from: WordMemory,
     at: number,
     length: number,
     embargo: number,
     flags: number,
-    onDisk: boolean,
   ): void {
     const header = this.#header;
     const { codec, view } = this.#thread;
     this.#frames.address(header, FrameKind.EVENT, agent, view.topology.orchestrator, 1, 0, 0);
     header.flags = flags;
-    header.release = 0;
+    header.release = sectorField(sector);
     header.payload = length;
     header.hash = embargo;
     if ((flags & FrameFlag.MARKED) !== 0)
       this.#hooks.journal?.flush?.addPrepared(header, from.words, at, length);
+    const onDisk = (flags & (FrameFlag.MARKED | FrameFlag.OF_ACT)) === FrameFlag.MARKED;
     const waitsForDisk = onDisk || (this.#eventsForDisk.size > 0 && this.#eventsForDisk.has(agent));
     const mayLeave = !waitsForDisk && !this.#backlog.holdsBack(this.#queue);
     if (mayLeave && this.#frames.placeWords(header, from.words, at)) return;
@@ -264,7 +269,25 @@ export class Posts {
     }
     const entry = this.#entryOf(length);
     this.#staged.keep(entry);
+    if (entry.slot === 0) this.#unstagedEvents.add(entry);
     this.#postEventOnDisk(entry);
+  }
+
+  /** At a freeze: puts all events that wait for the disk into custody, where a cut finds them. Returns how many do not fit. */
+  stageEvents(): number {
+    for (const entry of this.#unstagedEvents) {
+      this.#staged.keep(entry, Number.POSITIVE_INFINITY);
+      if (entry.slot !== 0) this.#unstagedEvents.delete(entry);
+    }
+    return this.#unstagedEvents.size;
+  }
+
+  /** Whether an event of an agent in this range, or of a child of one, may wait for the disk or its lane. */
+  hasEventsOf(from: number, to: number): boolean {
+    if (this.waitingEventBytes === 0) return false;
+    const { routes } = this.#thread.view;
+    const homes = Array.from(this.#eventsForDisk.keys(), (agent) => routes.homeOf(agent));
+    return this.#backlog.length > 0 || homes.some((home) => home >= from && home < to);
   }
 
   #postEventOnDisk(entry: WaitingSend): void {
@@ -275,6 +298,7 @@ export class Posts {
       const left = (waiting.get(agent) as number) - 1;
       if (left === 0) waiting.delete(agent);
       else waiting.set(agent, left);
+      if (entry.slot === 0) this.#unstagedEvents.delete(entry);
       this.#postStaged(entry, undefined);
     });
   }

@@ -34,12 +34,12 @@ export class StagedReplies {
   }
 
   /** Stages an {@link isLastWord} frame in the open cycle. If it does not fit, it waits only in this heap. */
-  keep(entry: WaitingSend): void {
+  keep(entry: WaitingSend, mostBytes: number = this.#mostBytes): void {
     const { view, counters } = this.#thread;
     const { custody } = view;
     const { header, length } = entry;
     const bytes = FRAME_BYTES + length;
-    const slot = this.#bytes + bytes > this.#mostBytes ? FULL : custody.allocate(bytes, true);
+    const slot = this.#bytes + bytes > mostBytes ? FULL : custody.allocate(bytes, true);
     if (slot === FULL) return;
     entry.slot = slot;
     this.#bytes += bytes;

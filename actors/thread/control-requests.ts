@@ -98,6 +98,11 @@ export interface ForwardingRequest {
   readonly verb: "forwarding";
 }
 
+/** Asks a worker whether it has events of these agents that main has yet to get. */
+interface WaitingEventsRequest extends IndexRange {
+  readonly verb: "waiting-events";
+}
+
 /** Reads agents' current states. With `isLast`, another node continues from them, so the agents are halted first. */
 interface StatesRequest extends IndexRange {
   readonly verb: "states";
@@ -236,6 +241,7 @@ export type Request =
   | DeliveredRequest
   | StartTellsRequest
   | ForwardingRequest
+  | WaitingEventsRequest
   | StatesRequest
   | (IndexRange & {
       readonly verb: "adopt";

@@ -24,6 +24,7 @@ import type { AvoidedRoute } from "./operation-api.ts";
  * When a mesh starts from one:
  * - Messages are delivered in order, as `redelivered`, with their remaining TTL. States and durable messages are
  *   journaled before the first agent starts; if that fails, so does the start.
+ * - The events that a listener had not finished are repeated, as `redelivered`.
  * - Timers, children and watches that an unfinished turn began are not restored, because the turn is repeated.
  * - Operations continue under their ids once all agents are up. Agents that were done are not asked again, and READY
  *   ones act at the shifted T. Earlier answers, `signal` and `onProgress` are gone; `mesh.live`, the KPIs and the log
@@ -58,6 +59,8 @@ export interface Cut {
   readonly messages: readonly CutMessage[];
   /** Durable messages that became dead letters, oldest first; none if absent. */
   readonly deadLetters?: readonly CutDeadLetter[];
+  /** The events of `ctx.emit` that a listener has not finished, in each agent's order; none if absent. */
+  readonly events?: readonly CutEvent[];
   /** The agents' timers, children, watches and open sends, in creation order; a child comes after its parent. */
   readonly belongings: readonly ActorResource[];
   /** Each sector's part of the running operations. */
@@ -144,6 +147,18 @@ export interface CutDeadLetter
   readonly reason: DeadLetterReason;
   /** When it was dead-lettered, ms since the epoch. */
   readonly atMs: number;
+}
+
+/** An event of `ctx.emit` that a listener has not finished. */
+export interface CutEvent {
+  /** The encoded event. */
+  readonly bytes: Uint8Array;
+  /** Its agent's sector, from 0; −1 if it does not move with a sector. */
+  readonly sector: number;
+  /** The time since it was emitted, ms. */
+  readonly ageMs: number;
+  /** If an act has emitted it ahead of T: the time that is left until T, ms. Otherwise 0. */
+  readonly heldMs: number;
 }
 
 /** One sector's part of an operation. */

@@ -26,7 +26,12 @@ export type DeadLetterReason =
   /** Its turn threw or was cut short by a restart, a stop or a `kill`. A stored state has none of its changes, unless its `later` has failed. */
   | "failed"
   /** It waited on a node that was cut off, and its agent's next node has got a later, stored message of its sender. */
-  | "overtaken";
+  | "overtaken"
+  /**
+   * A listener of `ctx.emit` has refused an event, has failed on it for 24 hours, or was removed. `target` is the event's agent,
+   * and `message` is the event. A replay passes it to that listener, or if that is gone to all.
+   */
+  | "listener-failed";
 
 export interface DeadLetter {
   readonly id: number;
@@ -40,6 +45,8 @@ export interface DeadLetter {
   readonly priority: number;
   /** The decoded message, if it is still stored and can be decoded. */
   readonly message: unknown;
+  /** For `listener-failed`: the text of the listener's last error. */
+  readonly error?: string;
   /** Present when the message was durable: the letter is stored, and is listed again after a restart, with a new id. */
   readonly durable?: true;
   /** Present when the caller was told that this call timed out or was aborted, and so may have repeated it. */

@@ -20,6 +20,7 @@ export const DEAD_LETTER_REASONS: readonly DeadLetterReason[] = [
   "uncertain",
   "failed",
   "overtaken",
+  "listener-failed",
 ];
 
 /**

@@ -16,7 +16,7 @@ export interface EmittedEvent {
   readonly agent: string;
   readonly name: string;
   readonly value: unknown;
-  /** Set if a listener may have had this event before a crash. */
+  /** Set if a listener may have had this event before: it is retried, replayed, or repeated after a restart. */
   readonly redelivered?: true;
 }
 
@@ -24,8 +24,9 @@ export interface EmittedEvent {
 export interface MeshEvents {
   incident: Incident;
   /**
-   * A fixed agent on this node has called `ctx.emit`. The first listener also gets up to 16 MiB of events from before
-   * there was any, such as those of `init`.
+   * A fixed agent on this node has called `ctx.emit`. A listener gets each agent's events in order, each once its promise for
+   * the one before has resolved. A throw or a rejection is retried, and `throw refuse(…)` makes a dead letter. The first
+   * listener also gets up to 16 MiB of events from before there was any, such as those of `init`.
    */
   emit: EmittedEvent;
   deadLetter: DeadLetter;

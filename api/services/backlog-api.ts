@@ -31,8 +31,30 @@ export interface DroppedMessages {
   readonly text: string;
 }
 
+/** The events of `ctx.emit` that a listener has not finished. */
+export interface EventBacklog {
+  /** Their number, the number of their agents, and the size of the whole backlog. */
+  readonly waiting: number;
+  readonly agents: number;
+  readonly bytes: number;
+  /** The oldest, and the time since it was emitted. */
+  readonly oldest: { readonly agent: string; readonly name: string; readonly ageMs: number };
+  /** The number of agents whose next event a listener has failed on. */
+  readonly failing: number;
+  /** The text of the error of the oldest such event. */
+  readonly error?: string;
+  /** Calls of listeners that have failed since the start. */
+  readonly failures: number;
+  /** False while the events wait for the app to add a listener. */
+  readonly hasListener: boolean;
+  /** `ctx.emit` refuses the turns of agents that have a backlog. */
+  readonly isFull: boolean;
+}
+
 /** The backlogs of this node. */
 export interface BacklogStatus {
+  /** Absent while no event waits. */
+  readonly events?: EventBacklog;
   /** Present once a stop has dropped messages. */
   readonly droppedAtStop?: DroppedMessages;
   /** The messages that wait because their mailboxes are full; absent when there are none. */

@@ -138,7 +138,7 @@ export class SectorMoves {
     endpoint.losses++;
     endpoint.losing++;
     endpoint.gateway.onSectorLost(leaseId);
-    endpoint.heldEvents.onSectorLost();
+    endpoint.events.onLost(leaseId);
     endpoint.operations.taken.onSectorLost(leaseId);
     endpoint.store?.release(leaseId);
     this.#enqueue(leaseId, async () => {
@@ -188,7 +188,7 @@ export class SectorMoves {
     const location = leases.statesOf(leaseId);
     // A lost node's sector points at its journal, and a handover without states at nothing.
     const isHandover = typeof location === "number" || (location === undefined && !!tail);
-    const [{ states, past }, ended] = await Promise.all([
+    const [{ states, past, events }, ended] = await Promise.all([
       sectorStates.fetch(leaseId, holds),
       endedAgents.fetch(leaseId, isHandover),
     ]);
@@ -203,6 +203,7 @@ export class SectorMoves {
     await acquireSector(this.#ports, leaseId, holds);
     if (!holds()) return;
     const settle = async (): Promise<boolean> => {
+      if (states !== "own" && holds()) endpoint.events.beforeStart(leaseId, events);
       await barrier.collect();
       if (!(await sectorStates.settle(leaseId, holds))) return false;
       // A node may have been lost meanwhile, and its early messages dropped.
@@ -210,6 +211,7 @@ export class SectorMoves {
       return holds();
     };
     const onPlaced = (): void => {
+      endpoint.events.onStart(leaseId);
       endpoint.gateway.onSectorBack(leaseId);
       endpoint.watches.onArrival(leaseId);
     };

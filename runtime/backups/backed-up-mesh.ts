@@ -43,6 +43,7 @@ export class BackedUpMesh extends ThreadedMesh {
   override async stop(options: { readonly deadlineMs?: number } = {}): Promise<void> {
     const { deadlineMs = 10_000 } = serviceOptions("stop", options);
     const endMs = systemClock.nowMs() + deadlineMs;
+    this.onStopCalled();
     const stopLate = (): Promise<void> =>
       super.stop({ deadlineMs: Math.max(0, endMs - systemClock.nowMs()) });
     this.#stopping ??=

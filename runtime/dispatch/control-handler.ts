@@ -125,6 +125,8 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
         return {};
       case "start-tells":
         return { tells: startTellsOf(request.from, request.to) };
+      case "waiting-events":
+        return { hasEvents: outbox.posts.hasEventsOf(request.from, request.to) };
       case "forwarding":
         return inbox.closed.progress;
       case "move-out":

@@ -1,4 +1,5 @@
 import type { DeadLetterHost } from "../../actors/inspection/dead-letters.ts";
+import type { FailedEvent } from "../../actors/inspection/event-letters.ts";
 import { MAX_FAILED_CALL_BYTES, MAX_FAILED_CALLS } from "../../actors/inspection/failed-calls.ts";
 import type { Incidents } from "../../actors/inspection/incidents.ts";
 import { bytesOf } from "../../actors/inspection/stored-letters.ts";
@@ -16,12 +17,14 @@ import type { ActorAccess } from "../../api/mesh/mesh-services.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { frameOfLetter, markOfLetter } from "../../storage/journal/letter-entries.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
+import type { EventDelivery } from "./event-delivery.ts";
 
 /** The dependencies of {@link deadLetterHost}. */
 export interface DeadLetterHostParts extends Pick<ActorAccess, "tell"> {
   readonly dispatcher: Pick<Dispatcher, "thread" | "view" | "ports" | "journal" | "payloadReader">;
   readonly listeners: MeshListeners;
   readonly incidents: Incidents;
+  readonly events: Pick<EventDelivery, "replay">;
   isRunning(): boolean;
   isPaused(): boolean;
 }
@@ -53,6 +56,12 @@ export function deadLetterHost(main: DeadLetterHostParts): DeadLetterHost {
       childRef?: number,
       confirm?: ConfirmReplay,
     ): Promise<boolean> {
+      if (record?.reason === "listener-failed") {
+        const isQueued =
+          main.isRunning() && (await main.events.replay(record, (dead as FailedEvent).event));
+        if (isQueued) this.erase(record);
+        return isQueued;
+      }
       const target = isName(view, address)
         ? coordinatorOfName(view.topology, address)
         : (childRef ?? address);

@@ -5,6 +5,8 @@ import type { MainServices } from "./main-services.ts";
 
 /** Limit on main's cycles after the workers have ended; far more than needed to empty their lanes. */
 const LAST_CYCLES = 10_000;
+/** Time that the journal gets to take the waiting events at a stop, ms. */
+const STORE_MS = 10_000;
 
 /**
  * Waits until no message is in flight and no `later` is open, or the deadline passes. The mesh must be idle twice in a row, because the threads
@@ -31,15 +33,22 @@ export async function drain(
 }
 
 /**
- * Waits until the listeners have finished with the stored events, or until `deadlineMs` of the mesh clock. The next start
- * repeats the rest. Call it after the workers have ended, whose hooks may have emitted.
+ * Waits for the listeners that are working, until `deadlineMs` of the mesh clock, and journals the events that are left. Call it
+ * after the workers have ended, whose hooks may have emitted.
  */
 export async function awaitListeners(
-  { dispatcher, listeners }: MainServices,
+  { dispatcher, events }: MainServices,
   deadlineMs: number,
 ): Promise<void> {
+  const { journal } = dispatcher;
   takeLastFrames(dispatcher);
-  while (listeners.hasUnfinished && systemClock.nowMs() < deadlineMs) await realPause(2);
+  events.flush();
+  while (events.outbox.isWorking() && systemClock.nowMs() < deadlineMs) await realPause(2);
+  events.outbox.storeAll();
+  const storedByMs = systemClock.nowMs() + STORE_MS;
+  // They may not fit into the journal's ring at once.
+  while (journal?.events.isWaiting && !journal.fault && systemClock.nowMs() < storedByMs)
+    await realPause(2);
 }
 
 function takeLastFrames(dispatcher: MainServices["dispatcher"]): void {
@@ -53,7 +62,10 @@ function takeLastFrames(dispatcher: MainServices["dispatcher"]): void {
 export function haltMain(mainServices: MainServices, isStop: boolean): void {
   const { dispatcher, gathers } = mainServices;
   takeLastFrames(dispatcher);
-  if (isStop) mainServices.events.flush();
+  if (isStop) {
+    mainServices.events.flush();
+    mainServices.events.outbox.storeAll();
+  }
   dispatcher.asks.abandon();
   dispatcher.outbox.receipts.releaseAll();
   gathers.abandon();
@@ -66,7 +78,7 @@ export function haltMain(mainServices: MainServices, isStop: boolean): void {
       origin: journal.origin,
       sequence: ++thread.sequence,
     }));
-  // The journal must learn of those, and which events have been heard.
+  // The journal must learn of those, and which events have ended.
   if (isStop) dispatcher.commitCycle();
   mainServices.halted = true;
   dispatcher.thread.nudge();

@@ -1,155 +1,197 @@
+import { decodeEvent } from "../../actors/events/decode-event.ts";
+import {
+  bytesOfFrame,
+  cutEventAt,
+  frameOfEvent,
+  NO_SECTOR,
+} from "../../actors/events/event-frame.ts";
+import type { EventListener } from "../../actors/events/event-listener.ts";
+import { EventOutbox } from "../../actors/events/event-outbox.ts";
+import { EventSpool } from "../../actors/events/event-spool.ts";
+import { FrameCopies } from "../../actors/events/frame-copies.ts";
+import { type MovedEvent, SectorEvents } from "../../actors/events/sector-events.ts";
 import type { Hooks } from "../../actors/hooks.ts";
-import { addressIn } from "../../actors/thread/addresses.ts";
+import type { DeadLetterStore } from "../../actors/inspection/dead-letters.ts";
+import type { FailedEvent } from "../../actors/inspection/event-letters.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { EmbargoedEffects } from "../../actors/thread/embargoed-effects.ts";
+import type { CutDeadLetter, CutEvent } from "../../api/mesh/cut.ts";
 import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
-import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { embargoUntil, MAX_AHEAD_MS, NO_EMBARGO } from "../../mailbox/embargo.ts";
-import { FrameFlag } from "../../mailbox/frame.ts";
+import { indexOfAddress } from "../../coordination/topology/address.ts";
+import { sectorOf } from "../../coordination/topology/topology.ts";
+import { MAX_AHEAD_MS, NO_EMBARGO } from "../../mailbox/embargo.ts";
+import { NOBODY } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
+import type { OverflowFile } from "../../mailbox/overflow-space.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import type { EventFate, HeldEvents } from "../../network/nodes/gateway/held-events.ts";
+import { toDateMs } from "../../platform/dates.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import type { StoredEvent } from "../../storage/journal/journal-recovery.ts";
 
-const UNDECODABLE = "events of ctx.emit were dropped, because they could not be decoded";
-const VOID =
-  "events of ctx.emit were dropped, because another node has taken over their agents, and may lack the changes that they show";
-const UNCONFIRMED =
-  "events of ctx.emit were not passed on, because the shared store has not confirmed this node's journal";
-
-/** A decoded event, so that only its listeners run at T. */
-interface Delivery {
+/** An event that waits for its T. It is decoded already, so that only its listeners run then. */
+interface EarlyEvent {
+  readonly memory: FrameMemory;
+  readonly word: number;
   readonly event: EmittedEvent;
-  /** The length of its frame, bytes. */
-  readonly bytes: number;
-  /** Its name in the journal; the origin is 0 if the journal does not have it. */
-  readonly origin: number;
-  readonly sequence: number;
+}
+
+/** The collaborators of {@link EventDelivery}. */
+export interface EventDeliveryParts {
+  readonly thread: ThreadContext;
+  readonly hooks: Pick<Hooks, "journal">;
+  readonly later: Scheduler;
+  /** Where a large backlog waits; undefined without a data directory. */
+  readonly file: OverflowFile | undefined;
+  readonly hasNodes: boolean;
+  deadLetters(): Pick<DeadLetterStore, "hasRoomForEvent" | "addEvent">;
 }
 
 /**
- * Passes the agents' events to the app's listeners: at once, or at T if an act has emitted them ahead of it. The journal keeps
- * a marked event until then.
+ * The ways into and out of the outbox of events: the workers' frames, at once or at T; the journal; a mesh snapshot; another
+ * node; and the dead letters.
  */
 export class EventDelivery {
+  readonly outbox: EventOutbox;
+  /** Undefined on a single node. */
+  readonly sectors: SectorEvents | undefined;
+  readonly #parts: EventDeliveryParts;
   readonly #thread: ThreadContext;
-  readonly #hooks: Pick<Hooks, "journal">;
-  readonly #listeners: MeshListeners;
-  readonly #embargoed: EmbargoedEffects<Delivery>;
-  readonly #heldEvents: () => HeldEvents | undefined;
+  readonly #spool: EventSpool;
+  readonly #embargoed: EmbargoedEffects<EarlyEvent>;
+  readonly #copies = new FrameCopies();
+  /** The listener that has failed on each dead letter of this process. */
+  readonly #failedListeners = new WeakMap<CutDeadLetter, EventListener>();
 
-  /** `heldEvents` gives undefined on a single node. */
-  constructor(
-    thread: ThreadContext,
-    hooks: Pick<Hooks, "journal">,
-    listeners: MeshListeners,
-    heldEvents: () => HeldEvents | undefined,
-  ) {
-    this.#heldEvents = heldEvents;
+  constructor(parts: EventDeliveryParts) {
+    const { thread, hooks, later, file, hasNodes } = parts;
+    const spool = new EventSpool(thread, file);
+    this.#parts = parts;
     this.#thread = thread;
-    this.#hooks = hooks;
-    this.#listeners = listeners;
-    this.#embargoed = new EmbargoedEffects(thread, (deliveries) => this.#release(deliveries));
+    this.#spool = spool;
+    this.#embargoed = new EmbargoedEffects(thread, (events) => this.#release(events));
+    const giveUp = this.#giveUp.bind(this);
+    const outbox = new EventOutbox({ thread, hooks, spool, later, giveUp });
+    this.outbox = outbox;
+    const adopt = (event: MovedEvent): void => this.#adopt(event);
+    if (hasNodes) this.sectors = new SectorEvents({ thread, hooks, spool, outbox, adopt });
   }
 
-  /** Takes the EVENT frame at `word`. */
-  receive({ words, doubles, bytes }: FrameMemory, word: number): void {
-    const { codec, view, drops } = this.#thread;
-    const origin = Frame.operation(doubles, word);
-    const sequence = Frame.sequence(doubles, word);
-    let event: EmittedEvent;
-    try {
-      event = codec.decode(
-        words,
-        bytes,
-        Frame.data(word),
-        Frame.payload(words, word),
-      ) as EmittedEvent;
-    } catch {
-      drops.note(UNDECODABLE, addressIn(view, Frame.source(words, word)));
-      this.#end(origin, sequence);
-      return;
+  /** Takes the EVENT frame at `word`. A frame without a source repeats an event of an earlier process or another node. */
+  receive(memory: FrameMemory, word: number): void {
+    const event = decodeEvent(this.#thread, memory, word);
+    const embargo = Frame.hash(memory.words, word);
+    const early = embargo === NO_EMBARGO ? undefined : this.#embargoed.listFor(embargo);
+    if (event === undefined) this.outbox.queues.end(memory, word, -1);
+    else if (early === undefined) this.#pass(memory, word, event);
+    else {
+      const copy = this.#copies.add(memory, word);
+      early.push({ memory: this.#copies.memory, word: copy, event });
     }
-    if (Frame.has(words, word, FrameFlag.REDELIVERED)) event = { ...event, redelivered: true };
-    const delivery = { event, bytes: Frame.length(words, word), origin, sequence };
-    const agent = Frame.source(words, word);
-    const held = this.#heldEvents();
-    if (held === undefined || held.admits(agent)) this.#pass(delivery, Frame.hash(words, word));
-    else
-      held.hold(
-        agent,
-        delivery,
-        delivery.bytes,
-        this.#settlerOf(delivery, Frame.hash(words, word)),
-      );
   }
 
-  /** A separate method, because this closure inside `receive` would cost every event an allocation. */
-  #settlerOf(delivery: Delivery, embargo: number): (fate: EventFate) => void {
-    const { event, origin, sequence } = delivery;
-    return (fate) => {
-      if (fate === "confirmed") this.#pass(delivery, embargo);
-      else this.#thread.drops.note(fate === "void" ? VOID : UNCONFIRMED, event.agent);
-      if (fate === "void") this.#end(origin, sequence);
-      this.#thread.nudge();
-    };
+  #pass(memory: FrameMemory, word: number, event: EmittedEvent): void {
+    if (this.sectors?.setsAside(memory, word) === true) return;
+    if (Frame.source(memory.words, word) === NOBODY) this.outbox.repeat(memory, word, event);
+    else this.outbox.pass(memory, word, event);
   }
 
-  /**
-   * Passes on the events that the journal has kept, because the previous process may have ended before their listeners ran. Returns
-   * the last T that one of them waits for, ms of the mesh clock, or 0. A node holds them until it knows what a takeover has kept.
-   */
-  redeliver(events: readonly StoredEvent[]): number {
-    const { codec, drops } = this.#thread;
+  #release(events: readonly EarlyEvent[]): number {
+    for (const { memory, word, event } of events) this.#pass(memory, word, event);
+    return events.length;
+  }
+
+  /** Repeats the events that a start has found. Returns the last T that one of them waits for, ms of the mesh clock, or 0. */
+  redeliver(events: Iterable<StoredEvent>): number {
     const nowMs = this.#thread.refreshClock();
-    const held = this.#heldEvents();
     let lastMs = 0;
-    for (const { bytes, heldMs, origin, sequence } of events) {
-      const event = attempt(() => codec.decodeBytes(bytes) as EmittedEvent);
-      if (event === undefined) {
-        drops.note(UNDECODABLE, "the journal");
-        this.#end(origin, sequence);
-        continue;
-      }
-      const atMs = heldMs > 0 ? nowMs + Math.min(heldMs, MAX_AHEAD_MS) : 0;
-      const embargo = atMs > 0 ? embargoUntil(atMs) : NO_EMBARGO;
-      lastMs = Math.max(lastMs, atMs);
-      const delivery: Delivery = {
-        event: { ...event, redelivered: true },
-        bytes: bytes.length,
-        origin,
-        sequence,
-      };
-      if (held === undefined) this.#pass(delivery, embargo);
-      else held.holdStored(delivery, this.#settlerOf(delivery, embargo));
+    for (const event of events) {
+      if (event.heldMs > 0) lastMs = Math.max(lastMs, nowMs + Math.min(event.heldMs, MAX_AHEAD_MS));
+      this.receive(frameOfEvent(event, nowMs), 0);
     }
     return lastMs;
   }
 
-  #pass(delivery: Delivery, embargo: number): void {
-    const waiting = embargo === NO_EMBARGO ? undefined : this.#embargoed.listFor(embargo);
-    if (waiting === undefined) this.#deliver(delivery);
-    else waiting.push(delivery);
+  #adopt(event: MovedEvent): void {
+    this.receive(this.#journal(event), 0);
+    this.#thread.nudge();
+  }
+
+  /** Gives an event a new name in this node's journal, and returns its frame. */
+  #journal({ event, ...fields }: Omit<MovedEvent, "length">): FrameMemory {
+    const thread = this.#thread;
+    const { journal } = this.#parts.hooks;
+    const name = { origin: journal?.origin ?? 0, sequence: ++thread.sequence };
+    const bytes = this.#encode(withoutMark(event));
+    const frame = frameOfEvent({ ...fields, ...name, bytes }, thread.refreshClock());
+    journal?.events.keep(bytesOfFrame(frame, 0));
+    return frame;
+  }
+
+  #encode(value: unknown): Uint8Array {
+    const { codec } = this.#thread;
+    const length = codec.encodeForwarded(value);
+    return codec.bytes.slice(0, length);
+  }
+
+  #giveUp(event: EmittedEvent, error: string, listener: EventListener): boolean {
+    const letters = this.#parts.deadLetters();
+    if (!letters.hasRoomForEvent) return false;
+    const thread = this.#thread;
+    const { orchestrator } = thread.view.topology;
+    const failed: FailedEvent = { event: withoutMark(event), error };
+    const record: CutDeadLetter = {
+      origin: this.#parts.hooks.journal?.origin ?? 0,
+      sequence: ++thread.sequence,
+      reason: "listener-failed",
+      atMs: toDateMs(thread.ports.clock, thread.refreshClock()),
+      // The event names its agent, which need not exist any more.
+      target: orchestrator,
+      sender: orchestrator,
+      priority: 1,
+      payload: { bytes: this.#encode(failed) },
+    };
+    this.#failedListeners.set(record, listener);
+    letters.addEvent(record, this.#parts.hooks.journal !== undefined);
+    return true;
+  }
+
+  /**
+   * Puts a dead letter's event behind its agent's other events. Resolves once that is on disk, or with false if the app has no
+   * listener or the backlog is full. Rejects with MESH_JOURNAL_DISK or MESH_STOPPED.
+   */
+  async replay(record: CutDeadLetter, event: EmittedEvent): Promise<boolean> {
+    const { journal } = this.#parts.hooks;
+    if (journal?.fault !== undefined) throw journal.fault;
+    if (!this.outbox.hasListeners || this.outbox.queues.fill >= 1) return false;
+    const { topology } = this.#thread.view;
+    const row = indexOfAddress(topology, event.agent);
+    const home = row < 0 ? NO_SECTOR : sectorOf(topology, row);
+    const sector = this.sectors?.isHere(home) === false ? NO_SECTOR : home;
+    const frame = this.#journal({ event, sector, ageMs: 0, heldMs: 0 });
+    this.outbox.repeat(frame, 0, event, this.#failedListeners.get(record));
+    if (journal !== undefined)
+      await new Promise<void>((resolve, reject) => journal.events.whenWritten(resolve, reject));
+    return true;
+  }
+
+  /** The events that a listener has not finished, in each agent's order. `nowMs` is a time of the mesh clock. */
+  snapshot(nowMs: number): CutEvent[] {
+    const events: CutEvent[] = [];
+    for (const queue of this.outbox.queues.byAgent.values())
+      for (let index = this.outbox.unfinishedFrom(queue); index < queue.end; index++)
+        events.push(cutEventAt(this.#spool.read(queue.at(index)), 0, nowMs));
+    for (const early of this.#embargoed.lists)
+      for (const { memory, word } of early) events.push(cutEventAt(memory, word, nowMs));
+    return events;
   }
 
   /** Passes on what a freeze has kept past its T. Call it at a stop, once every T has come. */
   flush(): void {
-    this.#heldEvents()?.flush();
     this.#release(this.#embargoed.takeAll());
   }
+}
 
-  #release(deliveries: readonly Delivery[]): number {
-    for (const delivery of deliveries) this.#deliver(delivery);
-    return deliveries.length;
-  }
-
-  #deliver({ event, bytes, origin, sequence }: Delivery): void {
-    const end = origin === 0 ? undefined : (): void => this.#end(origin, sequence);
-    this.#listeners.pass(event, bytes, end);
-  }
-
-  #end(origin: number, sequence: number): void {
-    if (origin !== 0) this.#hooks.journal?.heard(origin, sequence);
-  }
+/** Each repeat gets `redelivered` from its frame. */
+function withoutMark({ agent, name, value }: EmittedEvent): EmittedEvent {
+  return { agent, name, value };
 }

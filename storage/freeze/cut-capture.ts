@@ -1,9 +1,12 @@
+import { cutEventAt } from "../../actors/events/event-frame.ts";
+import { compareSequences } from "../../actors/thread/epoch-ids.ts";
 import {
   type MeshPlan,
   openMessages,
   type ThreadView,
   viewMemory,
 } from "../../actors/thread/memory.ts";
+import type { CutEvent } from "../../api/mesh/cut.ts";
 import {
   CUT_VERSION,
   type Cut,
@@ -84,7 +87,8 @@ const PASSING: ReadonlySet<string> = new Set([
 ]);
 
 /** The part of a cut that exists only in main's heap. */
-export interface MainState extends Pick<Cut, "routes" | "gathers" | "agenda" | "deadLetters"> {
+export interface MainState
+  extends Pick<Cut, "routes" | "gathers" | "agenda" | "deadLetters" | "events"> {
   readonly guards: CutGuards;
 }
 
@@ -95,7 +99,7 @@ export interface MainState extends Pick<Cut, "routes" | "gathers" | "agenda" | "
 export function takeCut(
   plan: MeshPlan,
   view: ThreadView,
-  { routes, gathers, guards, agenda = [], deadLetters = [] }: MainState,
+  { routes, gathers, guards, agenda = [], deadLetters = [], events = [] }: MainState,
   takenMs: number,
 ): Cut {
   const into: Collected = {
@@ -106,6 +110,7 @@ export function takeCut(
     messages: [],
     operations: [],
     belongings: [],
+    events: [...events],
     timerMessages: 0,
   };
   const { snapshots, messages, operations, belongings } = into;
@@ -133,6 +138,7 @@ export function takeCut(
     snapshots: snapshots.sort((a, b) => a.agent - b.agent),
     messages: kept,
     ...(deadLetters.length > 0 && { deadLetters }),
+    ...(into.events.length > 0 && { events: into.events }),
     belongings,
     operations,
     gathers,
@@ -169,6 +175,7 @@ interface Collected {
   readonly messages: CutMessage[];
   readonly operations: CutOperation[];
   readonly belongings: ActorResource[];
+  readonly events: CutEvent[];
   /** Waiting messages of timers. The cut has the timers instead, unless they were cancelled, and counts these as handled. */
   timerMessages: number;
 }
@@ -185,6 +192,13 @@ function readThread(thread: number, into: Collected): void {
     into.belongings.push(resource);
     if (resource.kind === "child") children.add(resource.child);
   }
+  // These wait for the disk, and follow the events that main has.
+  const staged = found.outgoing
+    .filter((slot) => frameKind(custody.typeOf(slot)) === FrameKind.EVENT)
+    .map((slot) => slot + SLOT_FRAME);
+  const sequenceAt = (at: number): number => Frame.sequence(custody.doubles, at);
+  for (const at of staged.sort((a, b) => compareSequences(sequenceAt(a), sequenceAt(b))))
+    into.events.push(cutEventAt(custody, at, takenMs));
   for (const [agent, slot] of found.checkpoints) {
     // A child that cannot be recreated needs no state.
     if (agent >= topology.spawnBase && !children.has(agent)) continue;
@@ -226,7 +240,7 @@ function readOutgoing(thread: number, { plan, view, takenMs, messages }: Collect
   const { topology } = view;
   const committed = controlDoublesOf(plan.memory.control, thread)[CONTROL_COMMITTED_F64];
   const { overflow } = openMessages(plan, thread, topology);
-  // Custody has only replies, and the callers that wait for them are not in the cut.
+  // Custody has only events and replies, and the callers that wait for them are not in the cut.
   for (const ref of overflow.survey(committed, { messages: [], outgoing: [] }).outgoing)
     if (overflow.ownerOf(ref) !== FOR_JOURNAL)
       messages.push(readMessage(overflow.read(ref), SLOT_FRAME, topology.orchestrator, takenMs));

@@ -3,6 +3,7 @@ import {
   type Cut,
   type CutDeadLetter,
   CutError,
+  type CutEvent,
   type CutMessage,
   type CutMessageKind,
   type CutSnapshot,
@@ -45,6 +46,8 @@ export const CUT_FILE_VERSION = 2;
 const VERSION_WITH_REFS = 3;
 /** The same layout, with keys in its tree or its reserved refs. Releases that would number those agents do not read it. */
 const VERSION_WITH_KEYS = 4;
+/** The same layout, with events before its messages, or their dead letters. Releases that would lose those do not read it. */
+const VERSION_WITH_EVENTS = 5;
 const DIGEST_AT = 32;
 const SIGNATURE_AT = 64;
 const HEADER_BYTES = 128;
@@ -75,6 +78,8 @@ const SNAPSHOT_BYTES = 8;
 const RESOURCE_BYTES = 36;
 /** Header size of a message; its payload follows. */
 const MESSAGE_BYTES = 44;
+/** Header size of an event. */
+const EVENT_BYTES = 24;
 /** Message flags. */
 const REDELIVERED = 1;
 const NAMED = 2;
@@ -83,7 +88,9 @@ const KINDS: readonly CutMessageKind[] = ["tell", "ask", "signal"];
 const PayloadForm = { NOTHING: 0, NUMBER: 1, BYTES: 2 } as const;
 
 /** The JSON in section `about`: everything except the large lists. */
-type About = Omit<Cut, SectionName | "deadLetters"> & {
+type About = Omit<Cut, SectionName | "deadLetters" | "events"> & {
+  /** The size of the events at the beginning of the section `messages`, bytes. */
+  readonly eventBytes?: number;
   /** Here and not in a section, so that the list of sections stays that of the first format. */
   readonly deadLetters?: readonly WrittenLetter[];
   readonly registry: { readonly rows: number; readonly columns: readonly [string, number][] };
@@ -147,7 +154,9 @@ export function encodeCut(cut: Cut, stored?: StoredSection): readonly Uint8Array
  */
 export function decodeCut(bytes: Buffer, stored?: StoredSection): Cut {
   const sections = readTable(bytes, stored);
-  const { deadLetters, ...about } = readAbout(sections.about);
+  const { deadLetters, eventBytes = 0, ...about } = readAbout(sections.about);
+  const events = sections.messages.subarray(0, eventBytes);
+  const messages = sections.messages.subarray(eventBytes);
   const { registry, arrivals } = about;
   const sized = arrivals.shares.map((share) => [share, share.bytes] as const);
   const cut: Cut = {
@@ -155,8 +164,9 @@ export function decodeCut(bytes: Buffer, stored?: StoredSection): Cut {
     ...(deadLetters !== undefined && { deadLetters: deadLetters.map(readLetter) }),
     ...(sections.stored !== undefined && { stored: stored?.chunks ?? [sections.stored] }),
     snapshots: decodeList("snapshots", sections.snapshots, SNAPSHOT_BYTES, decodeSnapshot),
-    messages: decodeList("messages", sections.messages, MESSAGE_BYTES, decodeMessage, (at) =>
-      bytesBehind(sections.messages[at + 3]),
+    ...(eventBytes > 0 && { events: decodeList("messages", events, EVENT_BYTES, decodeEvent) }),
+    messages: decodeList("messages", messages, MESSAGE_BYTES, decodeMessage, (at) =>
+      bytesBehind(messages[at + 3]),
     ),
     belongings: decodeList("belongings", sections.belongings, RESOURCE_BYTES, decodeResource),
     operations: decodeOperations(sections.operations),
@@ -183,7 +193,10 @@ const withData =
 const ENCODERS: Readonly<Record<SectionName, (cut: Cut) => readonly Uint8Array[]>> = {
   about: (cut) => [encodeAbout(cut)],
   snapshots: (cut) => [encodeList(cut.snapshots, withData(SNAPSHOT_BYTES), encodeSnapshot)],
-  messages: (cut) => [encodeList(cut.messages, messageBytes, encodeMessage)],
+  messages: (cut) => [
+    encodeList(cut.events ?? [], withData(EVENT_BYTES), encodeEvent),
+    encodeList(cut.messages, messageBytes, encodeMessage),
+  ],
   belongings: (cut) => [encodeList(cut.belongings.map(rowOf), withData(RESOURCE_BYTES), encodeRow)],
   operations: (cut) => [Buffer.from(JSON.stringify(cut.operations))],
   gathers: (cut) => [encodeGathers(cut.gathers)],
@@ -194,9 +207,11 @@ const ENCODERS: Readonly<Record<SectionName, (cut: Cut) => readonly Uint8Array[]
 
 function encodeAbout(cut: Cut): Buffer {
   const { snapshots: _1, messages: _2, belongings: _3, operations: _4, ...others } = cut;
-  const { gathers: _5, stored: _6, registry, arrivals, deadLetters, ...rest } = others;
+  const { gathers: _5, stored: _6, registry, arrivals, deadLetters, events = [], ...rest } = others;
+  const eventBytes = events.reduce((sum, { bytes }) => sum + EVENT_BYTES + bytes.length, 0);
   const about: About = {
     ...rest,
+    ...(eventBytes > 0 && { eventBytes }),
     ...(deadLetters !== undefined && { deadLetters: deadLetters.map(writtenLetter) }),
     registry: {
       rows: registry.rows,
@@ -248,6 +263,28 @@ function encodeSnapshot({ agent, bytes }: CutSnapshot, section: Buffer, at: numb
   section.writeUInt32LE(agent, at);
   section.writeUInt32LE(bytes.length, at + 4);
   section.set(bytes, at + SNAPSHOT_BYTES);
+}
+
+/* An event: sector (i32); age and time until T (f64); length (u32); and its encoded bytes. */
+function encodeEvent(
+  { sector, ageMs, heldMs, bytes }: CutEvent,
+  section: Buffer,
+  at: number,
+): void {
+  section.writeInt32LE(sector, at);
+  section.writeDoubleLE(ageMs, at + 4);
+  section.writeDoubleLE(heldMs, at + 12);
+  section.writeUInt32LE(bytes.length, at + 20);
+  section.set(bytes, at + EVENT_BYTES);
+}
+
+function decodeEvent(section: Buffer, at: number, length: number): CutEvent {
+  return {
+    bytes: copyOf(section, at + EVENT_BYTES, length),
+    sector: section.readInt32LE(at),
+    ageMs: section.readDoubleLE(at + 4),
+    heldMs: section.readDoubleLE(at + 12),
+  };
 }
 
 function messageBytes(message: CutMessage): number {
@@ -323,10 +360,10 @@ function readTable(bytes: Buffer, stored: StoredSection | undefined): Sections {
   if (bytes.length < HEADER_BYTES || !isCut(bytes))
     throw new CutError("header", "this is not a frozen mesh");
   const version = bytes.readUInt32LE(8);
-  if (version < CUT_FILE_VERSION || version > VERSION_WITH_KEYS)
+  if (version < CUT_FILE_VERSION || version > VERSION_WITH_EVENTS)
     throw new CutError(
       "header",
-      `layout: expected ${CUT_FILE_VERSION} to ${VERSION_WITH_KEYS}, got ${version}: it was written by another version of mesh-30k`,
+      `layout: expected ${CUT_FILE_VERSION} to ${VERSION_WITH_EVENTS}, got ${version}: it was written by another version of mesh-30k`,
     );
   const count = bytes.readUInt32LE(12);
   if (count !== MIN_SECTIONS && count !== SECTIONS.length)
@@ -520,7 +557,9 @@ function digestOf(pieces: readonly Uint8Array[]): Buffer {
 }
 
 /** The lowest version of the layout that describes this snapshot. */
-function versionOf({ topology: { tree = [], refs } }: Cut): number {
+function versionOf({ topology: { tree = [], refs }, events = [], deadLetters = [] }: Cut): number {
+  if (events.length > 0 || deadLetters.some(({ reason }) => reason === "listener-failed"))
+    return VERSION_WITH_EVENTS;
   const hasKeys =
     tree.some(({ roles }) => roles.some(({ keys }) => keys !== undefined)) ||
     refs?.reserved?.some(([, , , first]) => typeof first === "string");

@@ -27,8 +27,10 @@ export function joinCuts(parts: readonly CutPart[]): Cut {
   const own = parts.map((part) => partOf(part, topology));
   const messages = own.flatMap((part) => part.messages);
   const deadLetters = own.flatMap((part) => part.deadLetters ?? []).sort((a, b) => a.atMs - b.atMs);
+  const events = own.flatMap((part) => part.events ?? []);
   const cut: Cut = withChildRows({
     ...first,
+    ...(events.length > 0 && { events }),
     ...(deadLetters.length > 0 && { deadLetters }),
     epoch: Math.max(...parts.map((part) => part.cut.epoch)),
     shapes: [],
@@ -50,7 +52,7 @@ export function joinCuts(parts: readonly CutPart[]): Cut {
 function partOf(
   { cut, sectors }: CutPart,
   topology: Topology,
-): Pick<Cut, "snapshots" | "messages" | "belongings" | "deadLetters"> {
+): Pick<Cut, "snapshots" | "messages" | "belongings" | "deadLetters" | "events"> {
   const { spawnBase } = topology;
   const readable = translator(cut.shapes);
   const own = new Set([...sectors, -1]);
@@ -78,6 +80,7 @@ function partOf(
     deadLetters: (cut.deadLetters ?? []).map((letter) =>
       attempt(() => readableMessage(letter), letter),
     ),
+    events: (cut.events ?? []).map((event) => ({ ...event, bytes: readable(event.bytes) })),
     belongings: cut.belongings
       .filter(isKept)
       .map((one) => (one.kind === "timer" ? { ...one, bytes: readable(one.bytes) } : one)),

@@ -10,6 +10,7 @@ import {
   CONTROL_FROZEN,
   CONTROL_QUIET,
   CONTROL_STOOD_F64,
+  CONTROL_UNKEPT,
   Command,
   SLOT_FRAME,
 } from "../../mailbox/layout.ts";
@@ -93,10 +94,14 @@ export class FreezeBarrier implements FreezeGate {
     if (!this.#kept) {
       this.#kept = true;
       this.#resourceSnapshots.keep();
+      control[CONTROL_UNKEPT] += this.#outbox.posts.stageEvents();
       work++;
     }
     if (work > 0 || this.#thread.dirty) this.#hooks.cycle.commitCycle();
-    if (lanes.empty || this.#hasUndrainedFrames)
+    // An event that moves to main's lane while main reads the cut would be in neither place.
+    const { posts } = this.#outbox;
+    const isPosting = posts.waitingEventBytes > 0 && posts.waiting > 0;
+    if ((lanes.empty || this.#hasUndrainedFrames) && !isPosting)
       Atomics.store(control, CONTROL_QUIET, lanes.empty ? this.#number : -this.#number);
     return work > 0;
   }

@@ -73,7 +73,7 @@ export interface FreezerPorts {
   /** Directory for persistent data; undefined when nothing is persisted. */
   readonly dataDir: string | undefined;
   readonly later: Scheduler;
-  readonly mainState: () => MainState;
+  readonly mainState: (takenMs: number) => MainState;
   /** Throws InvalidOptionError unless `name` is one agent that this mesh can have. */
   readonly checkName: (name: string) => void;
   /** Throws while the whole mesh must stay frozen. */
@@ -420,7 +420,7 @@ export class Freezer {
     const { plan, view } = thread;
     // Read the sectors' pending reports, which are the only record of a finished part.
     while (!view.lanes.empty && hooks.cycle.drainLanes() > 0);
-    const cut = takeCut(plan, view, this.#ports.mainState(), sinceMs);
+    const cut = takeCut(plan, view, this.#ports.mainState(sinceMs), sinceMs);
     checkCut(cut);
     const offsetMs = wallOffsetMs(thread.ports.clock);
     return offsetMs === 0 ? cut : { ...cut, takenMs: sinceMs + offsetMs, wallOffsetMs: offsetMs };

@@ -8,12 +8,17 @@ import { operationTurnOf } from "../../mailbox/journal-entry.ts";
 import { countsOfHeld } from "../freeze/cut-counts.ts";
 import { withChildRows } from "../freeze/cut-rows.ts";
 import type { LiveContents } from "./journal-live.ts";
-import type { JournalMesh, Kept, RecoveredJournal } from "./journal-recovery.ts";
+import {
+  eventsOfJournal,
+  type JournalMesh,
+  type Kept,
+  type RecoveredJournal,
+} from "./journal-recovery.ts";
 import { offsetOfOrigin } from "./run-clocks.ts";
 
 /** What a mesh resumes from. A backlog may not fit into memory as objects, so it is not part of the cut. */
 export interface ResumedCut {
-  /** It has no messages. */
+  /** It has no messages and no events. */
   readonly cut: Cut;
   /** The unfinished messages in each sender's order. They are read from the journal one by one, before its writer starts. */
   readonly backlog: Iterable<CutMessage>;
@@ -21,10 +26,12 @@ export interface ResumedCut {
   readonly messageCount: number;
 }
 
-/** The whole journal as one cut, with its messages. `nowMs` is the date. */
+/** The whole journal as one cut, with its messages and events. `nowMs` is the date. */
 export function cutOfJournal(recovered: RecoveredJournal, predictor: string, nowMs: number): Cut {
   const { cut, backlog, messageCount } = resumedCut(recovered, predictor, nowMs);
-  return { ...cut, messages: [...backlog], counts: countsOfHeld(messageCount) };
+  const events = [...eventsOfJournal(recovered, nowMs)];
+  const whole = { ...cut, messages: [...backlog], counts: countsOfHeld(messageCount) };
+  return events.length === 0 ? whole : { ...whole, events };
 }
 
 /**

@@ -1,3 +1,4 @@
+import { compareSequences } from "../../actors/thread/epoch-ids.ts";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import {
@@ -25,17 +26,26 @@ export interface LiveLetter<Value> {
   readonly mark: DeadMark;
 }
 
+interface Sized {
+  readonly size: number;
+}
+
+/** One origin's events, which are read one by one, in the order in which they were emitted. */
+export interface LiveEvents<Value> extends Sized {
+  values(): Iterable<Value>;
+}
+
 /**
  * The live entries of a journal: each agent's newest state, unfinished messages and events, dead letters and unfinished
  * operations. `Value` is what is kept for each entry: its ordinal or its contents.
  */
-export class LiveMaps<Value, Messages extends { readonly size: number }> {
+export class LiveMaps<Value, Messages extends Sized, Events extends Sized> {
   /** By agent: its newest state. */
   readonly states: Map<number, Value> = new Map();
   /** By origin and sequence. */
   readonly messages: Map<number, Messages> = new Map();
   /** By origin and sequence. */
-  readonly events: Map<number, Map<number, Value>> = new Map();
+  readonly events: Map<number, Events> = new Map();
   /** By origin and sequence. */
   readonly letters: Map<number, Map<number, LiveLetter<Value>>> = new Map();
   readonly operations: Map<number, LiveOperation<Value>> = new Map();
@@ -61,7 +71,7 @@ export class LiveMaps<Value, Messages extends { readonly size: number }> {
 }
 
 /** The contents of the live entries. */
-export type LiveContents<Value> = LiveMaps<Value, MappedSequences<Value>>;
+export type LiveContents<Value> = LiveMaps<Value, MappedSequences<Value>, LiveEvents<Value>>;
 
 /** The maps of {@link LiveEntries}, which are the part that can be cloned to another thread. */
 export type LiveParts = Pick<
@@ -70,7 +80,7 @@ export type LiveParts = Pick<
 >;
 
 /** The ordinals of the live entries, which it follows through a journal. */
-export class LiveEntries extends LiveMaps<number, SequenceMap> {
+export class LiveEntries extends LiveMaps<number, SequenceMap, Map<number, number>> {
   /** Called with the ordinal of each entry that {@link apply} ends or replaces. */
   onEnded: ((value: number) => void) | undefined;
 
@@ -169,7 +179,7 @@ export class LiveEntries extends LiveMaps<number, SequenceMap> {
     return this.letters.get(Frame.operation(doubles, word))?.get(Frame.sequence(doubles, word));
   }
 
-  /** The entries' contents. A backlog may be long, so `readMessage` is called at each access. */
+  /** The entries' contents. A backlog may be long, so `readMessage` is called at each access of a message or event. */
   map<Value>(
     read: (ordinal: number) => Value,
     readMessage: (ordinal: number) => Value,
@@ -179,7 +189,10 @@ export class LiveEntries extends LiveMaps<number, SequenceMap> {
     for (const [origin, messages] of this.messages)
       contents.messages.set(origin, new MappedSequences(messages, readMessage));
     for (const [origin, events] of this.events)
-      contents.events.set(origin, mapValues(events, read));
+      contents.events.set(origin, {
+        size: events.size,
+        values: () => inOrder(events, readMessage),
+      });
     const readLetter = ({ message, mark }: LiveLetter<number>) => ({
       message: read(message),
       mark,
@@ -265,6 +278,14 @@ export class LiveEntries extends LiveMaps<number, SequenceMap> {
     this.#end(events?.get(sequence));
     if (events?.delete(sequence) === true && events.size === 0) this.events.delete(origin);
   }
+}
+
+function* inOrder<Value>(
+  ordinals: ReadonlyMap<number, number>,
+  read: (ordinal: number) => Value,
+): Iterable<Value> {
+  for (const sequence of Float64Array.from(ordinals.keys()).sort(compareSequences))
+    yield read(ordinals.get(sequence) as number);
 }
 
 function newSequenceMap(): SequenceMap {

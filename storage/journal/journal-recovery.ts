@@ -1,8 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
-import { compareSequences, epochCovering, resumedEpoch } from "../../actors/thread/epoch-ids.ts";
+import { cutEventAt } from "../../actors/events/event-frame.ts";
+import { epochCovering, resumedEpoch } from "../../actors/thread/epoch-ids.ts";
 import { StoreProgress } from "../../actors/thread/store-progress.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import type { Cut, CutMessage } from "../../api/mesh/cut.ts";
+import type { Cut, CutEvent, CutMessage } from "../../api/mesh/cut.ts";
 import {
   createTopology,
   isNamedRow,
@@ -11,7 +12,7 @@ import {
 } from "../../coordination/topology/topology.ts";
 import { describeTreeChanges } from "../../coordination/topology/tree-changes.ts";
 import { canMove, hasSameRefs, needsMove } from "../../coordination/topology/tree-move.ts";
-import { endOfEmbargo, isEmbargoed, NO_EMBARGO } from "../../mailbox/embargo.ts";
+import { endOfEmbargo, isEmbargoed } from "../../mailbox/embargo.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
 import type { MessageName } from "../../mailbox/journal-entry.ts";
@@ -52,23 +53,25 @@ export interface JournalMesh extends RunClocks {
   readonly moduleOf: string;
 }
 
-/** An event whose listeners may not have run. */
-export interface StoredEvent extends MessageName {
-  readonly bytes: Uint8Array;
-  /** If an act has emitted it ahead of T: the time that is left until T, ms. Otherwise it is not above 0. */
-  readonly heldMs: number;
+/** An event that a listener may not have finished. */
+export interface StoredEvent extends CutEvent, MessageName {}
+
+/** Where an EVENT entry is in memory. */
+interface EventEntry {
+  readonly memory: EntryMemory;
+  readonly word: number;
 }
 
 /** The contents of a live entry: a message, an event, the bytes of a state or plan, or the digest of a send. */
 export interface Kept {
-  readonly value: CutMessage | StoredEvent | Uint8Array | number;
+  readonly value: CutMessage | EventEntry | Uint8Array | number;
 }
 
 /** The result of reading a journal from disk. */
 export interface RecoveredJournal {
   readonly read: ReadJournal;
   readonly index: JournalIndex;
-  /** Its messages are decoded at each access, and only until a writer has taken over the `index`. */
+  /** Its messages and events are decoded at each access, and only until a writer has taken over the `index`. */
   readonly live: LiveContents<Kept>;
   /** No message in the journal is addressed to a higher row. */
   readonly highestTarget: number;
@@ -199,37 +202,24 @@ export function textOf({ words, bytes }: EntryMemory, word: number): string {
 /** The value kept for a live entry other than a message: an event, the bytes of a state or plan, or the digest of a send. */
 function keptOf(memory: EntryMemory, word: number, kind: number): Kept["value"] {
   const { words, doubles, bytes } = memory;
-  if (kind === EntryKind.EVENT) return eventAt(memory, word);
+  if (kind === EntryKind.EVENT) return { memory, word };
   if (kind === EntryKind.SENT) return doubles[((word + ENTRY_DATA) >>> 1) + 2];
   const from = (word + (kind === EntryKind.OPENED ? OPENED_DATA : ENTRY_DATA)) * 4;
   const length = words[word + (kind === EntryKind.OPENED ? ENTRY_SUBJECT : ENTRY_DETAIL)];
   return bytes.slice(from, from + length);
 }
 
-/** Its `heldMs` is absolute here. */
-function eventAt({ words, doubles, bytes }: EntryMemory, word: number): StoredEvent {
-  const from = Frame.dataByte(word);
-  const embargo = Frame.hash(words, word);
-  return {
-    origin: Frame.operation(doubles, word),
-    sequence: Frame.sequence(doubles, word),
-    bytes: bytes.slice(from, from + Frame.payload(words, word)),
-    heldMs:
-      embargo === NO_EMBARGO
-        ? Number.NEGATIVE_INFINITY
-        : endOfEmbargo(embargo, Frame.createdMs(doubles, word)),
-  };
-}
-
-/** The events that the journal keeps, in each worker's order, older runs first. `nowMs` is the date. */
-export function eventsOfJournal({ live, mesh }: RecoveredJournal, nowMs: number): StoredEvent[] {
-  return [...live.events.values()]
-    .flatMap((events) => Array.from(events.values(), ({ value }) => value as StoredEvent))
-    .sort((a, b) => a.origin - b.origin || compareSequences(a.sequence, b.sequence))
-    .map((event) => ({
-      ...event,
-      heldMs: event.heldMs + offsetOfOrigin(mesh, event.origin) - nowMs,
-    }));
+/** The events that the journal keeps, in each worker's order, older runs first. They are read one by one. `nowMs` is the date. */
+export function* eventsOfJournal(
+  { live, mesh }: Pick<RecoveredJournal, "live" | "mesh">,
+  nowMs: number,
+): Iterable<StoredEvent> {
+  for (const [origin, events] of [...live.events].sort(([a], [b]) => a - b))
+    for (const { value } of events.values()) {
+      const { memory, word } = value as EventEntry;
+      const event = cutEventAt(memory, word, nowMs - offsetOfOrigin(mesh, origin));
+      yield Object.assign(event, { origin, sequence: Frame.sequence(memory.doubles, word) });
+    }
 }
 
 /** Decodes the ACCEPT entry at `word` into its durable message. */

@@ -43,10 +43,11 @@ import {
   JOURNAL_WRITTEN_F64,
   JournalState,
 } from "../../mailbox/layout.ts";
+import type { OverflowFile } from "../../mailbox/overflow-space.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { toDateMs } from "../../platform/dates.ts";
 import { JOURNAL_LOCK } from "../../platform/files/data-paths.ts";
-import { createScratchFile } from "../../platform/files/scratch-file.ts";
+import { createScratchFile, scratchFile } from "../../platform/files/scratch-file.ts";
 import { storedBytes, WriteRate } from "../../platform/files/write-rate.ts";
 import { startMajorCollection } from "../../platform/heap.ts";
 import { type FolderLock, lockFolder } from "../../platform/locks/directory-lock.ts";
@@ -76,7 +77,7 @@ import type { JournalTask, JournalWorkerEvent } from "./journal-worker.ts";
 import { JOURNAL_RETRY_MS } from "./journal-writer.ts";
 import { entriesOfLetter } from "./letter-entries.ts";
 import { carriedClocks } from "./run-clocks.ts";
-import { inheritedEntries } from "./seed-entries.ts";
+import { eventEntries, inheritedEntries, inheritedEvents } from "./seed-entries.ts";
 import type { ThreadJournal } from "./thread-journal.ts";
 
 /** Has this name only for a moment: see `createScratchFile`. */
@@ -93,7 +94,7 @@ const MAX_AGENTS_RING_BYTES = 32 * 1024 * 1024;
 const ACTION_SENDS_BYTES = 6.5 * 1024 * 1024;
 /** What the writer allocates is its index of live messages, which a larger young generation would only copy. */
 const WRITER_YOUNG_MIB = 6;
-/** Reading this many messages leaves garbage that is worth a collection, which an idle main thread would not begin. */
+/** Reading this many messages or events leaves garbage that is worth a collection, which an idle main thread would not begin. */
 const LONG_BACKLOG = 100_000;
 /** Polling interval while waiting for a write, ms. */
 const POLL_MS = 1;
@@ -123,6 +124,7 @@ export interface RunningJournal
     MeshJournal,
     "cut" | "backlog" | "events" | "flushed" | "acts" | "takeUnfinished" | "resumed"
   > {
+  readonly eventFile?: OverflowFile;
   readonly population?: PopulationFile;
   readonly status?: MeshJournal["status"];
 }
@@ -151,8 +153,10 @@ export class MeshJournal implements Journal {
   cut: Cut | undefined;
   /** The messages that belong to `cut`. They can be read once, before {@link begin}. */
   backlog: Iterable<CutMessage> = [];
-  /** The recovered events whose listeners may not have run, until main has taken them. */
-  readonly events: StoredEvent[];
+  /** The events that a listener may not have finished. They can be read once, before {@link begin}. */
+  events: Iterable<StoredEvent>;
+  /** Where main keeps a large backlog of events. */
+  readonly eventFile: OverflowFile;
   readonly progress: StoreProgress;
   /** The store's count of commits when the journal was read. */
   readonly #recoveredCommits: number;
@@ -165,6 +169,7 @@ export class MeshJournal implements Journal {
   readonly #dataDir: string;
   readonly #directory: string;
   readonly #lock: FolderLock;
+  /** By thread. */
   readonly #overflowFiles: number[] = [];
   /** Undefined unless the last run has crashed with unfinished messages. */
   #attemptFile: JournalPlan["attemptFile"];
@@ -228,7 +233,11 @@ export class MeshJournal implements Journal {
       const dateMs = toDateMs(systemClock, nowMs);
       const resumed = live.isEmpty ? undefined : resumedCut(recovered, settings.predictor, dateMs);
       this.cut = resumed?.cut;
-      this.events = eventsOfJournal(recovered, dateMs);
+      // With several nodes, each sector takes its own events from the cut.
+      const inherited = options.nodes === undefined ? options.from : undefined;
+      this.events = live.isEmpty
+        ? inheritedEvents(inherited, this.#mesh.id)
+        : eventsOfJournal(recovered, dateMs);
       if (recovered.stopped || live.messageCount === 0) removeAttemptFile(dataDir);
       else this.#attemptFile = openAttemptFile(dataDir, live);
       this.backlog = withDeaths(resumed?.backlog ?? [], this.#attemptFile?.notes ?? []);
@@ -241,8 +250,9 @@ export class MeshJournal implements Journal {
         tornBytes: read.segments.at(-1)?.tornBytes ?? 0,
         cleanly: recovered.stopped || mesh === undefined,
       };
-      for (let worker = 1; worker <= settings.workers; worker++)
+      for (let thread = 0; thread <= settings.workers; thread++)
         this.#overflowFiles.push(createScratchFile(join(dataDir, OVERFLOW_FILE)));
+      this.eventFile = scratchFile(this.#overflowFiles[0]);
     } catch (error) {
       this.#release();
       throw error;
@@ -259,7 +269,7 @@ export class MeshJournal implements Journal {
       ringBytes,
       checkpointMs: settings.checkpointMs,
       memory: new SharedArrayBuffer(journalBytes(this.#threads, ringBytes)),
-      overflowFiles: [...this.#overflowFiles],
+      overflowFiles: this.#overflowFiles.slice(1),
       attemptFile: this.#attemptFile,
     };
     this.#control = journalControl(this.plan);
@@ -311,11 +321,18 @@ export class MeshJournal implements Journal {
   async begin(plan: MeshPlan, log: Log, onIncident: (incident: Incident) => void): Promise<void> {
     const { memory } = plan;
     const end = this.#end as JournalEnd;
+    const events = end.live.events.values().reduce((sum, { size }) => sum + size, 0);
+    const hasLongBacklog = this.#restored.messages + events >= LONG_BACKLOG;
     this.#end = undefined;
     this.backlog = [];
     const inherited = this.#inherits
-      ? [...inheritedEntries(plan), ...this.#inheritedLetters.flatMap(entriesOfLetter)]
+      ? [
+          ...inheritedEntries(plan),
+          ...this.#inheritedLetters.flatMap(entriesOfLetter),
+          ...eventEntries(this.events, systemClock.nowMs()),
+        ]
       : this.#droppedRows.map(endedEntry);
+    this.events = [];
     // Any entry has the table of refs written, which a store that was filled from the cut needs too.
     if (this.#inherits && this.refs !== undefined) inherited.unshift(endedEntry(0));
     this.#inheritedLetters = [];
@@ -345,7 +362,7 @@ export class MeshJournal implements Journal {
       execArgv: loaderFlags(),
       resourceLimits: { maxYoungGenerationSizeMb: WRITER_YOUNG_MIB },
     });
-    if (this.#restored.messages >= LONG_BACKLOG) startMajorCollection();
+    if (hasLongBacklog) startMajorCollection();
     const alarm = new JournalAlarm(log, onIncident);
     this.#alarm = alarm;
     const doubles = journalDoubles(this.#control);

@@ -1,3 +1,4 @@
+import { type MovedEvent, movedEvent } from "../../actors/events/sector-events.ts";
 import type { SavedState } from "../../actors/thread/control-requests.ts";
 import type { CutDeadLetter, CutMessage } from "../../api/mesh/cut.ts";
 import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
@@ -59,6 +60,7 @@ export class OrphanedJournal {
   readonly #journal: RecoveredJournal;
   readonly #codec: PayloadCodec;
   #open: readonly CutMessage[] | undefined;
+  #events: ReadonlyMap<number, readonly StoredEvent[]> | undefined;
 
   /** Throws JournalCorruptError when the files are damaged. */
   constructor(files: JournalReader) {
@@ -97,9 +99,14 @@ export class OrphanedJournal {
     return deadLettersOf(this.#journal.live);
   }
 
-  /** The events whose listeners may not have run. */
-  get events(): StoredEvent[] {
-    return eventsOfJournal(this.#journal, 0);
+  get hasEvents(): boolean {
+    return this.#journal.live.events.size > 0;
+  }
+
+  /** A sector's events that a listener may not have finished, in each agent's order. `nowMs` is the date. */
+  eventsOf(sector: number, nowMs: number): MovedEvent[] {
+    this.#events ??= Map.groupBy(eventsOfJournal(this.#journal, nowMs), (event) => event.sector);
+    return (this.#events.get(sector) ?? []).map((event) => movedEvent(event, this.#codec));
   }
 
   /** The message of one of {@link letters}. Throws if it cannot be decoded. */

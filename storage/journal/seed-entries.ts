@@ -1,4 +1,6 @@
+import { frameOfEvent } from "../../actors/events/event-frame.ts";
 import { type MeshPlan, openMessages } from "../../actors/thread/memory.ts";
+import type { Cut } from "../../api/mesh/cut.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import { resourceIn, type SentResource } from "../../mailbox/actor-resource.ts";
 import { FrameFlag, frameFlags } from "../../mailbox/frame.ts";
@@ -8,6 +10,7 @@ import {
   EntryKind,
   entryMemory,
   entryRoom,
+  originOf,
   SENT_BYTES,
   writeEntry,
   writeSent,
@@ -15,6 +18,7 @@ import {
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { isOverflowed } from "../../mailbox/overflow-store.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
+import type { StoredEvent } from "./journal-recovery.ts";
 
 /** Origin and sequence of durable messages, keyed by the name that their turns' send records use. */
 type DurableNames = Map<string, readonly [origin: number, sequence: number]>;
@@ -48,6 +52,20 @@ export function inheritedEntries(plan: MeshPlan): Uint8Array[] {
     }
   }
   return entries;
+}
+
+/**
+ * The events of the cut that a mesh starts from, with their names in the journal that has this `id`. They belong to no run of it,
+ * and so come before all others. Without a journal their origin is 0.
+ */
+export function inheritedEvents(from: Cut | undefined, id: number | undefined): StoredEvent[] {
+  const origin = id === undefined ? 0 : originOf(id, 0);
+  return (from?.events ?? []).map((event, at) => ({ ...event, origin, sequence: at + 1 }));
+}
+
+/** The EVENT entries of {@link inheritedEvents}. `nowMs` is a time of the mesh clock. */
+export function eventEntries(events: Iterable<StoredEvent>, nowMs: number): Uint8Array[] {
+  return Array.from(events, (event) => frameOfEvent(event, nowMs).bytes);
 }
 
 /** A STATE entry in a dedicated buffer. */

@@ -60,6 +60,7 @@ import { FULL, type Ring } from "../../mailbox/ring.ts";
 import type { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { AttemptFile } from "./attempt-file.ts";
 import { CheckpointSchedule } from "./checkpoint-schedule.ts";
+import { EventEntries } from "./event-entries.ts";
 import { WorkerFlush } from "./worker-flush.ts";
 
 /** A callback for when the ring is on disk up to a position. */
@@ -110,6 +111,7 @@ export class ThreadJournal implements JournalHooks {
   readonly flush: WorkerFlush | undefined;
   readonly attempts: AttemptFile | undefined;
   readonly origins: OriginWaits;
+  readonly events: EventEntries;
   readonly #thread: ThreadContext;
   readonly #hooks: ThreadJournalHooks;
   readonly #deduplicator: SendDeduplicator;
@@ -142,8 +144,6 @@ export class ThreadJournal implements JournalHooks {
   #expectedOutcomes = 0;
   /** By agent: the ring position of its STATE entry in the open cycle. */
   #states = new Map<number, number>();
-  /** On main: the marked events whose listeners have run. */
-  readonly #heard: number[] = [0.5].slice(1);
   /** Where the ring's entries ended when the last checkpoint asked for their write. */
   #checkpointEnd: number;
   /** The open cycle has a state or outcomes that must not wait for the checkpoint's flush. */
@@ -210,6 +210,16 @@ export class ThreadJournal implements JournalHooks {
             fits: (bytes) => this.#freeCells() >= this.#spareCells + 2 * cellsOf(bytes),
             armCheckpoint: () => this.#schedule.arm(),
           });
+    this.events = new EventEntries({
+      tryWrite: (entry) => this.#writeEvent(entry),
+      writeEnds: (ends) => this.#writeItems(EntryKind.DONE, ends, 2, true, OF_MARKED),
+      onDisk: (then, fail) => this.onDisk(then, fail),
+      wake: () => {
+        this.#schedule.arm();
+        thread.touch();
+        thread.nudge();
+      },
+    });
     if (plan.attemptFile !== undefined) this.attempts = new AttemptFile(thread, this, plan);
     this.#isRestored = plan.restored;
     this.#spareCells = 2 * cellsOf(ENTRY_BYTES + thread.plan.maxPayloadBytes);
@@ -418,6 +428,12 @@ export class ThreadJournal implements JournalHooks {
     if (this.#dead.length > 0) ring.wantRoom();
   }
 
+  #writeEvent(entry: Uint8Array): boolean {
+    if (!this.hasRoomFor([entry.length - FRAME_BYTES])) return false;
+    this.#ring.bytes.set(entry, 4 * this.#ring.tryClaim(entry.length));
+    return true;
+  }
+
   /** Retracts the most recently accepted message, because it could not be sent. */
   unaccept(): void {
     this.#ring.abort();
@@ -478,15 +494,6 @@ export class ThreadJournal implements JournalHooks {
 
   get shownCount(): number {
     return Atomics.load(this.#control, JOURNAL_SHOWN);
-  }
-
-  /** On main: ends a marked event, with the next checkpoint. */
-  heard(origin: number, sequence: number): void {
-    this.#heard.push(origin, sequence);
-    this.#schedule.arm();
-    this.#thread.touch();
-    // A listener may finish between two cycles.
-    this.#thread.nudge();
   }
 
   /** Voids the record of messages finished here for the sector that begins with `agent`; false if there is no space. */
@@ -577,7 +584,8 @@ export class ThreadJournal implements JournalHooks {
     this.#writeItems(EntryKind.DONE, this.#deadLettered, 2, true);
     if (this.#dead.length > 0) this.#writeDead();
     if (this.#ended.size > 0) this.#writeEnded();
-    this.#writeItems(EntryKind.DONE, this.#heard, 2, true, OF_MARKED);
+    if (this.events.isWaiting) this.events.write(this.#dead.length > 0);
+    if (this.events.isWaiting) ring.wantRoom();
     // Another node continues from the journal's copy.
     this.#isUrgent ||= isUrgent && this.#thread.plan.hasNodes === true;
     this.#publishes =
@@ -648,8 +656,9 @@ export class ThreadJournal implements JournalHooks {
     const { fault } = this;
     let settled = fault === undefined ? 0 : this.#withdraw(fault);
     if (fault === undefined) this.#isLockedOut = false;
-    const lists = [this.#dead, this.#deadLettered, this.#outcomes, this.#heard];
-    if (this.#wasIncomplete || lists.some(({ length }) => length > 0)) this.#thread.touch();
+    const lists = [this.#dead, this.#deadLettered, this.#outcomes];
+    if (this.#wasIncomplete || this.events.isWaiting || lists.some(({ length }) => length > 0))
+      this.#thread.touch();
     const kept: Waiting[] = [];
     const waiting = this.#waiting;
     this.#waiting = [];
@@ -711,6 +720,7 @@ export class ThreadJournal implements JournalHooks {
       this.#open.length > 0 ||
       this.#dead.length > 0 ||
       this.#outcomes.length > 0 ||
+      this.events.isWaiting ||
       this.#wasIncomplete ||
       this.#held.size > 0 ||
       this.#ending.length > 0
@@ -760,6 +770,7 @@ export class ThreadJournal implements JournalHooks {
     const errno = Atomics.load(this.#control, JOURNAL_ERRNO);
     const error = errno === 0 ? new MeshStoppedError() : diskError(errno);
     for (const { fail } of this.#waiting.concat(this.#open)) fail?.(error);
+    this.events.abandon(error);
     this.#waiting = [];
     this.#open = [];
   }
@@ -805,7 +816,8 @@ export class ThreadJournal implements JournalHooks {
       const count = Math.min(most, (list.length - next) / stride);
       const length = ENTRY_BYTES + count * ENTRY_ITEM_BYTES;
       if (mayWait && !this.#fits(this.#spareCells + 2 * cellsOf(length))) break;
-      const isDurable = kind !== EntryKind.OUTCOMES && list !== this.#heard;
+      const endsEvents = kind === EntryKind.DONE && detail === OF_MARKED;
+      const isDurable = kind !== EntryKind.OUTCOMES && !endsEvents;
       // Outcomes take what is left, apart from the cells that end a flush.
       const isTooLong = !isDurable && this.#ring.freeCells < 2 * cellsOf(length) + FLUSH_CELLS;
       const word = isTooLong ? FULL : isDurable ? this.#claim(length) : this.#ring.tryClaim(length);

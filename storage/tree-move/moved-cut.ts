@@ -70,7 +70,7 @@ export function describeChanges(from: Topology, to: Topology): string {
 }
 
 /**
- * Keeps what a restart keeps: states, waiting messages, dead letters and refs. Routes and waiting operations follow too. Throws
+ * Keeps what a restart keeps: states, waiting messages and events, dead letters and refs. Routes and waiting operations follow too. Throws
  * MESH_JOURNAL_MISMATCH if data would have no agent, or if an operation is unfinished.
  */
 export function moveCut(cut: Cut, { to, changes, nameOf }: MoveTarget): MovedCut {
@@ -195,6 +195,7 @@ function readdressing(cut: Cut, { from, to }: TreeMove, rows: ReadonlyMap<number
 
   function targetOf({ target, payload }: CutMessage | CutDeadLetter): number {
     if (target >= from.spawnBase) return target - from.spawnBase + to.spawnBase;
+    if (target === from.orchestrator) return to.orchestrator;
     if (roleAt(from.tree, target) !== undefined) return rows.get(target) as number;
     // It may be a dead letter because it cannot be decoded.
     const call = attempt(() => payload && "bytes" in payload && codec.decodeBytes(payload.bytes));

@@ -33,7 +33,11 @@ import { isCopied, JournalTail } from "../../storage/journal/journal-tail.ts";
 import { JournalWriter } from "../../storage/journal/journal-writer.ts";
 import { entriesOfLetter } from "../../storage/journal/letter-entries.ts";
 import { carriedClocks, recordedOffsetMs, withOffset } from "../../storage/journal/run-clocks.ts";
-import { inheritedEntries } from "../../storage/journal/seed-entries.ts";
+import {
+  eventEntries,
+  inheritedEntries,
+  inheritedEvents,
+} from "../../storage/journal/seed-entries.ts";
 import type { JournalDisk } from "./journal-disk.ts";
 import { SeededRandom } from "./random.ts";
 import { startRingAt } from "./ring-positions.ts";
@@ -74,7 +78,7 @@ export class SimulatedJournal implements RunningJournal {
   readonly tail: JournalTail;
   readonly cut: Cut | undefined;
   readonly backlog: Iterable<CutMessage>;
-  readonly events: StoredEvent[];
+  readonly events: Iterable<StoredEvent>;
   /** Set it to slow the disk: the least time for a batch, ms. */
   leastWriteMs = 0;
   readonly #diskTimes: DiskTimes;
@@ -113,8 +117,8 @@ export class SimulatedJournal implements RunningJournal {
     this.cut = resumed?.cut;
     this.backlog = resumed?.backlog ?? [];
     this.#end = continueJournal(disk, found);
-    this.events = eventsOfJournal(found, dateMs);
     const [id, run] = [mesh?.id ?? number * RUNS, (mesh?.run ?? 0) + 1];
+    this.events = live.isEmpty ? inheritedEvents(options.from, id) : eventsOfJournal(found, dateMs);
     this.#mesh = {
       id,
       run,
@@ -152,8 +156,9 @@ export class SimulatedJournal implements RunningJournal {
     const { control } = plan.memory;
     const { from } = this.#options;
     const letters = (from?.deadLetters ?? []).flatMap(entriesOfLetter);
+    const events = from ? eventEntries(this.events, this.#time.currentMs) : [];
     // Any entry has the table of refs written.
-    const inherited = from ? [endedEntry(0), ...inheritedEntries(plan), ...letters] : [];
+    const inherited = from ? [endedEntry(0), ...inheritedEntries(plan), ...letters, ...events] : [];
     this.#inside = inside;
     this.#writer = new JournalWriter(
       {

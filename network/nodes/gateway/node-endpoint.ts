@@ -1,3 +1,8 @@
+import {
+  type MovedEvent,
+  movedEvent,
+  type SectorEvents,
+} from "../../../actors/events/sector-events.ts";
 import type { Hooks } from "../../../actors/hooks.ts";
 import type { ControlSender } from "../../../actors/messaging/control-sender.ts";
 import { takesCalls } from "../../../actors/sending/call-targets.ts";
@@ -5,7 +10,7 @@ import type { ConfirmReplay } from "../../../actors/sending/write-ahead.ts";
 import { coordinatorOfName } from "../../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import type { SavedState } from "../../../actors/thread/control-requests.ts";
-import type { Cut, CutDeadLetter, CutMessage } from "../../../api/mesh/cut.ts";
+import type { Cut, CutDeadLetter, CutEvent, CutMessage } from "../../../api/mesh/cut.ts";
 import type { Registry } from "../../../coordination/registry/registry.ts";
 import { indexOfAddress } from "../../../coordination/topology/address.ts";
 import { isNamedRow, sectorOf, type Topology } from "../../../coordination/topology/topology.ts";
@@ -25,7 +30,6 @@ import { NodeRpc } from "../transport/node-rpc.ts";
 import { type Confirm, callConfirmer } from "./confirmed-calls.ts";
 import { type CompareDiverged, divergences } from "./divergences.ts";
 import type { Gossip } from "./gossip.ts";
-import { HeldEvents } from "./held-events.ts";
 import { type MoveBarriers, moveBarriers } from "./move-barriers.ts";
 import { NodeGateway, type NodeGatewayParts } from "./node-gateway.ts";
 import type { AgentOutcomes } from "./operation-records.ts";
@@ -42,6 +46,7 @@ export interface NodeEndpointPorts extends NodeGatewayParts {
   readonly conflictReporter: ConflictReporter;
   readonly gathers: ScatterGather;
   readonly requests: ControlSender;
+  readonly events: SectorEvents;
   readonly agentStore?: SharedStore | undefined;
   /** Called when agents on other nodes join or leave the mesh. */
   readonly onPopulation: () => void;
@@ -88,7 +93,8 @@ export class NodeEndpoint {
   losing = 0;
   /** See {@link callConfirmer}. */
   readonly confirm: Confirm;
-  readonly heldEvents: HeldEvents;
+  readonly events: SectorEvents;
+  readonly #cutEvents: readonly CutEvent[];
   readonly rpc: NodeRpc;
   /** The waiting operations in the shared store. Set by the lease layer. */
   agenda: SharedAgenda | undefined;
@@ -146,11 +152,9 @@ export class NodeEndpoint {
     });
     this.confirm = callConfirmer(this, thread.ports.clock, ports.later);
     // An event needs no lease: once the copy has its changes, a takeover keeps them.
-    this.heldEvents = new HeldEvents({
-      mustWait: () => this.confirmsFixedAgents && !this.hasWholeCopy(),
-      isLost: (agent) => this.confirmsAnswers && gateway.isLost(agent),
-      later: ports.later,
-    });
+    ports.events.holdWhile(() => this.confirmsFixedAgents && !this.hasWholeCopy());
+    this.events = ports.events;
+    this.#cutEvents = ports.from?.events ?? [];
     this.gateway = gateway;
     const send = (node: string, message: NodeMessage): void => gateway.send(node, message);
     this.rpc = new NodeRpc({ later: ports.later, send });
@@ -257,6 +261,13 @@ export class NodeEndpoint {
     this.#now();
     for (const message of messages) durable.adopt(message, offsetMs);
     return durable.written();
+  }
+
+  /** The events with which a sector starts from the cut. The first sector also takes those of no sector. */
+  eventsOfCut(sector: number): MovedEvent[] {
+    return this.#cutEvents
+      .filter((event) => Math.max(0, event.sector) % this.topology.sectors === sector)
+      .map((event) => movedEvent(event, this.#thread.codec));
   }
 
   /** Takes over the dead letters of a lost node. Resolves like {@link inherit}. */

@@ -1,3 +1,4 @@
+import type { SectorEvents } from "../../../actors/events/sector-events.ts";
 import type { ForwardingProgress } from "../../../actors/messaging/closed-mailboxes.ts";
 import { type ControlSender, REQUEST_MS } from "../../../actors/messaging/control-sender.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
@@ -113,6 +114,7 @@ export interface SectorMigrationPorts {
   readonly map: SectorMap;
   readonly rows: RemoteRows;
   readonly gateway: NodeGateway;
+  readonly events: Pick<SectorEvents, "isWorking">;
 }
 
 /**
@@ -267,7 +269,7 @@ export class SectorMigration {
    * more until it has been {@link evict}ed.
    */
   async giveUp(sector: number, departure: Departure): Promise<readonly StateChunk[]> {
-    this.#ports.thread.refreshClock();
+    const drainedByMs = this.#ports.thread.refreshClock() + departure.drainMs;
     if (!this.#ports.map.isHere(sector)) return [];
     this.#beginDeparture(sector);
     departure.onPhase("draining");
@@ -276,6 +278,7 @@ export class SectorMigration {
     const interrupted = this.#openNamedTurns(sector);
     const states = await this.#states(sector, true);
     this.#ports.gateway.withdrawCallsOf(interrupted);
+    await this.#awaitEvents(sector, drainedByMs);
     departure.onPhase("storing states");
     await departure.keep(states);
     departure.onPhase("stopping agents");
@@ -298,6 +301,23 @@ export class SectorMigration {
       return [];
     });
     return (await this.#endDeparture(sector, await this.#startTellsOf(sector))) ? states : [];
+  }
+
+  /** Resolves when main has the events of a halted sector, and working listeners have finished them or `endMs` has come. */
+  async #awaitEvents(sector: number, endMs: number): Promise<void> {
+    const { thread, events, later } = this.#ports;
+    const from = sector * thread.view.topology.agentsPerSector;
+    const to = from + thread.view.topology.agentsPerSector;
+    const hasTime = (): boolean => thread.ports.clock.nowMs() < endMs && !this.#isAbandoned;
+    const isOnWorker = async (): Promise<boolean> => {
+      const answer = await this.#askLead(from, { verb: "waiting-events", from, to }, REQUEST_MS);
+      return (answer as { hasEvents: boolean } | undefined)?.hasEvents === true;
+    };
+    // Also beyond `endMs`: an event that stays behind would overtake those that leave.
+    for (let checks = 0; (hasTime() || checks < STALLED_CHECKS) && (await isOnWorker()); checks++)
+      await pauseOn(later, POLL_MS);
+    await this.#untilNoneLeft(thread.view.lanes.watchUnread());
+    while (hasTime() && events.isWorking(sector)) await pauseOn(later, POLL_MS);
   }
 
   /** What the start hooks on a lost sector's next node tell their own agents. A cluster that cannot say counts as none. */

@@ -1,3 +1,4 @@
+import type { MovedEvent } from "../../../actors/events/sector-events.ts";
 import { MAX_SENDS } from "../../../mailbox/sent-digests.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import type { MessageNames } from "../../../storage/journal/finished-messages.ts";
@@ -7,12 +8,17 @@ import type { NodeBus } from "../transport/node-bus.ts";
 
 /** Maximum elements of the `finished` list in one stored part; well below the server's message size limit. */
 const NAMES_PER_PART = 16_384;
+/** The same for events, bytes, and about what the keys and other fields of each add. */
+const EVENT_BYTES_PER_PART = 128 * 1024;
+const EVENT_KEYS_BYTES = 100;
 
 /** A handoff: the data that moves with a sector from one node to the next. */
 export interface Handoff {
   readonly chunks: readonly StateChunk[];
   /** The ids of the durable messages whose effects are already in these states, so that they are not handled again. */
   readonly finished: MessageNames;
+  /** The events that a listener has not finished, in each agent's order; none if absent. */
+  readonly events?: readonly MovedEvent[];
   /** Absent if there are none. */
   readonly interrupted?: InterruptedTurns;
 }
@@ -29,14 +35,17 @@ export interface InterruptedTurns {
 }
 
 /** Whether starting from this handoff is the same as starting a new sector. */
-export function isEmpty({ chunks, finished, interrupted }: Handoff): boolean {
-  return finished.length === 0 && interrupted === undefined && chunks.every(isEmptyChunk);
+export function isEmpty({ chunks, finished, interrupted, events = [] }: Handoff): boolean {
+  return (
+    finished.length + events.length === 0 && interrupted === undefined && chunks.every(isEmptyChunk)
+  );
 }
 
 /** The server is reachable, but does not have the states. */
 export class StatesMissingError extends Error {}
 
-type Part = StateChunk | MessageNames;
+type EventsPart = { readonly events: MovedEvent[] };
+type Part = StateChunk | MessageNames | EventsPart;
 type Manifest = [parts: number, interruptedMessages?: number, interruptedAtMs?: number];
 
 /**
@@ -56,8 +65,8 @@ export class HandoffState {
    * failure.
    */
   async leave(sector: number, epoch: number, handoff: Handoff): Promise<boolean> {
-    const { chunks, finished, interrupted } = handoff;
-    const parts: Part[] = [...chunks];
+    const { chunks, finished, interrupted, events = [] } = handoff;
+    const parts: Part[] = [...chunks, ...partsOf(events)];
     for (let at = 0; at < finished.length; at += NAMES_PER_PART)
       parts.push(finished.slice(at, at + NAMES_PER_PART));
     const keep = (part: unknown, i: number): Promise<boolean> =>
@@ -83,10 +92,12 @@ export class HandoffState {
         `the handoff of epoch ${epoch} is incomplete: the server has ${values.length} parts`,
       );
     const parts = values.slice(0, count) as Part[];
+    const events = parts.flatMap((part) => ("events" in part ? part.events : []));
     const messages = values.slice(count) as UnfinishedMessage[];
     return {
       chunks: parts.filter((part) => "states" in part),
-      finished: parts.flatMap((part) => ("states" in part ? [] : part)),
+      finished: parts.flatMap((part) => ("states" in part || "events" in part ? [] : part)),
+      ...(events.length > 0 && { events }),
       ...(atMs !== undefined && { interrupted: { messages, atMs } }),
     };
   }
@@ -103,6 +114,20 @@ export class HandoffState {
     const [of, ...values] = this.#codec.decodeBytes(bytes) as [number, ...Values];
     return of === epoch ? values : undefined;
   }
+}
+
+function partsOf(events: readonly MovedEvent[]): EventsPart[] {
+  const parts: EventsPart[] = [];
+  let bytes = Number.POSITIVE_INFINITY;
+  for (const event of events) {
+    if (bytes + event.length > EVENT_BYTES_PER_PART) {
+      parts.push({ events: [] });
+      bytes = 0;
+    }
+    parts[parts.length - 1].events.push(event);
+    bytes += EVENT_KEYS_BYTES + event.length;
+  }
+  return parts;
 }
 
 /** Without the payload's bytes, which `value` replaces, and without sends that no frame could carry. */

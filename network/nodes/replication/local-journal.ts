@@ -1,4 +1,6 @@
+import { NO_SECTOR } from "../../../actors/events/event-frame.ts";
 import { topologySize } from "../../../coordination/topology/topology.ts";
+import { wallNowMs } from "../../../platform/clock.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { JournalPlace } from "../../../storage/journal/journal-writer.ts";
 import { NameMap } from "../../../storage/journal/name-map.ts";
@@ -89,7 +91,6 @@ export class LocalJournal {
       endpoint.storeFailure() === undefined;
     endpoint.isCopied = () => endpoint.hasWholeCopy() && isLeased();
     endpoint.confirmsAnswers = needsLease;
-    endpoint.heldEvents.begin(() => !needsLease || endpoint.hasWholeCopy());
     tail.requireCopy(needsLease);
     this.#sealedLetters = new SealedLetters(ports);
     endpoint.beginReplay = () => this.#sealedLetters.beginReplay();
@@ -182,7 +183,6 @@ export class LocalJournal {
     tail.retain(!this.isCopied);
     tail.requireCopy(endpoint.confirmsFixedAgents);
     this.#fenced.poll(isSettled);
-    if (endpoint.hasWholeCopy()) endpoint.heldEvents.flush();
     this.#sealedLetters.dropMoved();
     // Release the journal's writer, which may be waiting for a copy that is itself waiting for the lease.
     if (this.#awaitsLease) tail.copied(false);
@@ -223,7 +223,7 @@ export class LocalJournal {
   }
 
   /**
-   * Takes over a lost node's open messages and dead letters. Resolves when they are in this journal and replicated;
+   * Takes over a lost node's open messages and dead letters, and the events of no sector. Resolves when they are in this journal and replicated;
    * false on failure.
    */
   async #inherit(log: string): Promise<boolean> {
@@ -242,8 +242,11 @@ export class LocalJournal {
     // First, because the log may be an earlier one of this journal.
     this.#sealedLetters.dropMoved();
     const letters = movedLetters(opened, endpoint.topology);
+    const events = opened.orphan.eventsOf(NO_SECTOR, wallNowMs(this.#ports.clock));
     const isWritten =
-      (await endpoint.inherit(moved, opened.offsetMs)) && (await endpoint.inheritLetters(letters));
+      (await endpoint.inherit(moved, opened.offsetMs)) &&
+      (await endpoint.inheritLetters(letters)) &&
+      (await endpoint.events.inherit(events));
     while (isWritten && !this.copy.isCaughtUp && !this.#isClosed)
       await pauseOn(this.#ports.later, POLL_MS);
     return isWritten && !this.#isClosed;
@@ -283,7 +286,6 @@ export class LocalJournal {
     }
     // The journal's last writes were never acknowledged, and the turns that made them are repeated on another node. So
     // this node must not send their messages. A replay is void only if its dead letter has moved.
-    this.#onCopyEnded(orphan);
     const later = orphan.openSince(tail.files);
     const replays = new NameMap<true>();
     for (const { origin, sequence, isReplay } of later)
@@ -294,11 +296,6 @@ export class LocalJournal {
     );
     endpoint.disown([...inherited(), ...unpromised]);
     endpoint.dropLetters(handledAgain(orphan, later, () => true, true));
-  }
-
-  #onCopyEnded(copied: OrphanedJournal): void {
-    const { endpoint } = this.#ports;
-    if (endpoint.confirmsAnswers) endpoint.heldEvents.onCopyEnded(copied.events);
   }
 
   /** The server has lost the log, and any seal on it. `at` is the position that it had reached, if known. */
@@ -349,7 +346,6 @@ export class LocalJournal {
     this.splitBrain.queueSectors(this.#heldWhileIsolated);
     this.#fenced.lost(this.#heldWhileIsolated);
     this.#fenced.begin(fence);
-    this.#onCopyEnded(fence.before);
     this.#heldWhileIsolated = [];
     this.#continuedElsewhere = [];
   }
@@ -374,11 +370,11 @@ export class LocalJournal {
     return this.copy.close(isOver);
   }
 
-  /** Whether the journal has open messages or dead letters. The gateway's count may miss a sector that has just left. */
+  /** Whether the journal has open messages, events or dead letters. The gateway's count may miss a sector that has just left. */
   #mayHaveMessages(): boolean {
     try {
-      const { messages, letters } = new OrphanedJournal(this.#ports.tail.files);
-      return messages.length + letters.length > 0;
+      const { messages, letters, hasEvents } = new OrphanedJournal(this.#ports.tail.files);
+      return hasEvents || messages.length + letters.length > 0;
     } catch {
       // Keep the copy of a journal that cannot be read.
       return true;

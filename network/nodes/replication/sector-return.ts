@@ -1,5 +1,6 @@
 import { MeshError } from "../../../api/actor/errors.ts";
 import { coordinatorOf, type Topology } from "../../../coordination/topology/topology.ts";
+import { wallNowMs } from "../../../platform/clock.ts";
 import { OrphanedJournal } from "../../../storage/journal/orphaned-journal.ts";
 import { clustersOf, type StateChunk } from "../gateway/sector-migration.ts";
 import { MARGIN } from "../leases/lease-records.ts";
@@ -41,7 +42,7 @@ export async function returnSectors(ports: SectorReturnPorts): Promise<ReadonlyS
   for (const [sector, { epoch, left }] of disk.all) {
     if (!(await isLost(sector, epoch, ports))) continue;
     orphan ??= new OrphanedJournal(ports.tail.files);
-    const contents = left ?? handoffOf(orphan, topology, sector);
+    const contents = left ?? handoffOf(orphan, topology, sector, wallNowMs(clock));
     log.warn(
       { sector: sector + 1 },
       "the server lost a sector's states: restoring them from this node's disk",
@@ -95,10 +96,16 @@ async function initialize(
   }
 }
 
-/** Builds a sector's handoff from a journal. */
-export function handoffOf(orphan: OrphanedJournal, topology: Topology, sector: number): Handoff {
+/** Builds a sector's handoff from a journal. `nowMs` is the date. */
+export function handoffOf(
+  orphan: OrphanedJournal,
+  topology: Topology,
+  sector: number,
+  nowMs: number,
+): Handoff {
   const finished = orphan.finishedOf(...targetsOf(topology, sector));
-  return { chunks: statesOf(orphan, topology, sector), finished };
+  const events = orphan.eventsOf(sector, nowMs);
+  return { chunks: statesOf(orphan, topology, sector), finished, events };
 }
 
 /** The rows that a sector's messages are addressed to: its agents, and for calls its coordinator. */

@@ -1,3 +1,5 @@
+import type { MovedEvent } from "../../../actors/events/sector-events.ts";
+import { wallNowMs } from "../../../platform/clock.ts";
 import { logFailure } from "../../../platform/log-failure.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { MessageNames } from "../../../storage/journal/finished-messages.ts";
@@ -50,6 +52,7 @@ export interface SectorStatesPorts
 interface Found {
   readonly states: SectorStart;
   readonly past: DurablePast;
+  readonly events: readonly MovedEvent[];
 }
 
 /**
@@ -184,11 +187,20 @@ export class SectorStates {
           return found([]);
         }
         if (typeof states === "number") {
-          const { chunks, finished, interrupted } = await this.#handoff.fetch(sector, states);
-          if (interrupted === undefined) return found(chunks, finished);
+          const {
+            chunks,
+            finished,
+            interrupted,
+            events = [],
+          } = await this.#handoff.fetch(sector, states);
+          if (interrupted === undefined) return found(chunks, finished, events);
           // The clocks' offset is unknown, so the messages keep the time that they had left at the handover.
           const offsetMs = interrupted.atMs - clock.nowMs();
-          return { states: chunks, past: { finished, open: interrupted.messages, offsetMs } };
+          return {
+            states: chunks,
+            past: { finished, open: interrupted.messages, offsetMs },
+            events,
+          };
         }
         if (states === this.#copy?.name) {
           const { tail } = this.#ports;
@@ -196,7 +208,7 @@ export class SectorStates {
           return found("own", (await this.journal?.progressOf(sector))?.finished);
         }
         if (this.#ports.cut !== undefined && states === cutMarker(this.#ports.cut.name))
-          return found("cut");
+          return found("cut", [], this.#ports.endpoint.eventsOfCut(sector));
         return await this.#inherit(sector, states);
       } catch (error) {
         const fields = { sector: sector + 1, states, error: String(error) };
@@ -231,6 +243,17 @@ export class SectorStates {
     this.#prefetchLogs();
     this.#obsolete.poll();
     this.journal?.poll(this.outdated.size === 0);
+    const { endpoint, leases } = this.#ports;
+    for (const sector of endpoint.events.waitingSectors)
+      if (!leases.holds(sector) && this.#isElsewhere(sector)) endpoint.events.discard(sector);
+  }
+
+  /** Whether the next start of a sector will not read this node's journal, or a copy of it. */
+  #isElsewhere(sector: number): boolean {
+    const { leases } = this.#ports;
+    const states = leases.statesOf(sector);
+    if (states === undefined) return leases.hostOf(sector) !== undefined;
+    return typeof states !== "string" || this.#copy?.owns(states) !== true;
   }
 
   /** Prefetches the logs of nodes that may be lost. */
@@ -264,13 +287,13 @@ export class SectorStates {
 
   /** Reads a sector from the log of a lost node. */
   async #inherit(sector: number, log: string): Promise<Found> {
-    const { endpoint } = this.#ports;
+    const { endpoint, clock } = this.#ports;
     const { orphan, offsetMs } = await this.#orphans.open(log);
     this.#learnOperations(log, () => orphan);
     const { topology } = endpoint;
-    const { chunks, finished } = handoffOf(orphan, topology, sector);
+    const { chunks, finished, events = [] } = handoffOf(orphan, topology, sector, wallNowMs(clock));
     const open = orphan.messagesFor(...targetsOf(topology, sector));
-    return { states: chunks, past: { finished, open, offsetMs } };
+    return { states: chunks, past: { finished, open, offsetMs }, events };
   }
 
   /** Points the sector's record at this node's journal, once the states are in it. False if the sector was lost. */
@@ -287,14 +310,16 @@ export class SectorStates {
     return true;
   }
 
-  /** Resolves when this node's disk has the sector's states, or when the node no longer `holds` the sector. */
+  /** Resolves when this node's disk has the sector's states and events, or when the node no longer `holds` the sector. */
   async #untilJournaled(sector: number, holds: () => boolean): Promise<void> {
     const { endpoint, later, report } = this.#ports;
-    for (let tries = 1; holds(); tries++) {
+    for (let tries = 1; holds();) {
       try {
-        return await endpoint.flushed();
+        await endpoint.flushed();
+        if (endpoint.events.isWritten) return;
+        await pauseOn(later, POLL_MS);
       } catch (error) {
-        if (tries === 1 && holds())
+        if (tries++ === 1 && holds())
           report(
             sector,
             `this sector cannot start until this node can journal its states: ${String(error)}`,
@@ -372,13 +397,14 @@ export class SectorStates {
     chunks: readonly StateChunk[],
     holds: () => boolean,
   ): Promise<number | undefined> {
-    const { leases, clock } = this.#ports;
+    const { leases, clock, endpoint } = this.#ports;
     const epoch = leases.epochOf(sector);
     this.#leaving.add(sector);
     const { finished = [], interrupted = [] } = (await this.journal?.progressOf(sector)) ?? {};
     const left: Handoff = {
       chunks,
       finished,
+      events: holds() ? endpoint.events.handOver(sector) : [],
       ...(interrupted.length > 0 && {
         interrupted: { messages: interrupted, atMs: clock.nowMs() },
       }),
@@ -396,9 +422,10 @@ export class SectorStates {
     // Remember them first, in case the server loses them at once.
     this.#left.set(sector, { epoch, left });
     // Update the record before the journal records the agents' stop, or a node reading it would find no states.
-    if (await this.#recordStates(sector, () => where, holds))
+    if (await this.#recordStates(sector, () => where, holds)) {
       this.#logSaveFailure(this.#disk?.delete(sector));
-    else this.#left.delete(sector);
+      endpoint.events.discard(sector);
+    } else this.#left.delete(sector);
     return where;
   }
 
@@ -416,10 +443,7 @@ export class SectorStates {
     )
       return;
     const { epoch } = this.#left.get(sector) ?? this.#disk?.get(sector) ?? {};
-    const states = leases.statesOf(sector);
-    const isLocal = typeof states === "string" && this.#copy?.owns(states) === true;
-    const isOpen = states === undefined && leases.hostOf(sector) === undefined;
-    if (states === epoch || isLocal || isOpen) return;
+    if (leases.statesOf(sector) === epoch || !this.#isElsewhere(sector)) return;
     this.#left.delete(sector);
     this.#logSaveFailure(this.#disk?.delete(sector));
   }
@@ -440,6 +464,10 @@ export class SectorStates {
   }
 }
 
-function found(states: SectorStart, finished: MessageNames = []): Found {
-  return { states, past: { ...NO_PAST, finished } };
+function found(
+  states: SectorStart,
+  finished: MessageNames = [],
+  events: readonly MovedEvent[] = [],
+): Found {
+  return { states, past: { ...NO_PAST, finished }, events };
 }

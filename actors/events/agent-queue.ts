@@ -1,0 +1,78 @@
+import { Fifo } from "../../mailbox/fifo.ts";
+import type { EventListener } from "./event-listener.ts";
+import type { SpooledEvent } from "./event-spool.ts";
+import type { ListenerLine } from "./listener-line.ts";
+
+/**
+ * One agent's events that some listener has not finished, oldest first. They end in that order, so a restart never repeats an
+ * event without the later ones. An *index* counts the events since the queue began.
+ */
+export class AgentQueue {
+  readonly agent: string;
+  /** The agent's row; −1 for a child that has ended with an earlier process. */
+  readonly row: number;
+  /** The sector that the events move with, or `NO_SECTOR`. */
+  sector: number;
+  /** When the event was emitted that has opened the queue, ms of the mesh clock. */
+  readonly openedMs: number;
+  readonly events: Fifo<SpooledEvent> = new Fifo();
+  /** The index of the oldest event. */
+  first = 0;
+  /** One for each listener that is behind. */
+  readonly lines: ListenerLine[] = [];
+  /** The journal has all of the events. Otherwise it has none. */
+  isStored = false;
+  /** A listener has failed or is slow. The events are then stored, and at the backlog's limit the agent may not emit. */
+  isBehind = false;
+  /** The events from this index on wait for the disk: see `EventOutbox`. */
+  writtenUpTo = 0;
+  /** The events stay for a listener that has not been added yet. */
+  isHeld = false;
+  /** By index: the only listener that gets a replayed dead letter. */
+  #recipients: Map<number, EventListener> | undefined;
+
+  constructor(agent: string, row: number, sector: number, openedMs: number) {
+    this.agent = agent;
+    this.row = row;
+    this.sector = sector;
+    this.openedMs = openedMs;
+  }
+
+  /** The index that the next event gets. */
+  get end(): number {
+    return this.first + this.events.length;
+  }
+
+  /** The index of the oldest event that a present listener has not finished. */
+  get unfinishedFrom(): number {
+    let index = this.end;
+    for (const line of this.lines) index = Math.min(index, line.index);
+    return index;
+  }
+
+  at(index: number): SpooledEvent {
+    return this.events.at(index - this.first) as SpooledEvent;
+  }
+
+  /** Removes and returns the oldest event. */
+  shift(): SpooledEvent {
+    this.#recipients?.delete(this.first);
+    this.first++;
+    return this.events.shift() as SpooledEvent;
+  }
+
+  lineOf(listener: EventListener): ListenerLine | undefined {
+    for (const line of this.lines) if (line.listener === listener) return line;
+    return undefined;
+  }
+
+  /** Makes the other listeners skip the newest event. */
+  restrictNewest(listener: EventListener): void {
+    this.#recipients ??= new Map();
+    this.#recipients.set(this.end - 1, listener);
+  }
+
+  isFor(index: number, listener: EventListener): boolean {
+    return (this.#recipients?.get(index) ?? listener) === listener;
+  }
+}

@@ -1,0 +1,108 @@
+import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import type { FrameMemory } from "../../mailbox/ring.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import type { AgentQueue } from "./agent-queue.ts";
+import type { AgentQueues } from "./agent-queues.ts";
+import type { EventSpool } from "./event-spool.ts";
+
+/** Maximum bytes of the frames of new events that are kept for the first listener. */
+export const MAX_UNHEARD_BYTES: number = 16 * 1024 * 1024;
+/** For this long after a start, each listener that is added gets the repeated events, ms. */
+export const LATE_LISTENER_MS = 60_000;
+/** The number of ticks for which events wait for the first listener before that is reported. */
+const UNHEARD_TICKS = 5;
+
+const NO_LISTENER =
+  'events of ctx.emit have no listener; up to 16 MiB are kept until the app calls mesh.on("emit")';
+const UNHEARD =
+  'events of ctx.emit were dropped, because the app has no listener: call mesh.on("emit")';
+
+/**
+ * Holds queues for the listeners that the app has yet to add. Agents start before it can listen, so the first listener gets
+ * their events. Listeners have no identity, so any of those that follow a start may be the one that a repeated event is for.
+ */
+export class FutureListeners {
+  readonly #thread: ThreadContext;
+  readonly #queues: AgentQueues;
+  readonly #spool: EventSpool;
+  readonly #later: Scheduler;
+  /** The queues with repeated events. Undefined once the time for late listeners is over. */
+  #repeated: Set<AgentQueue> | undefined = new Set();
+  #hasHadListener = false;
+  #unheardBytes = 0;
+  #unheardTicks = 0;
+
+  constructor(thread: ThreadContext, queues: AgentQueues, spool: EventSpool, later: Scheduler) {
+    this.#thread = thread;
+    this.#queues = queues;
+    this.#spool = spool;
+    this.#later = later;
+  }
+
+  /** Call when the mesh has started. */
+  begin(): void {
+    this.#later(LATE_LISTENER_MS, () => this.end());
+  }
+
+  /** Ends the time for late listeners. */
+  end(): void {
+    const repeated = this.#repeated ?? [];
+    this.#repeated = undefined;
+    if (this.#hasHadListener) for (const queue of repeated) this.#release(queue);
+  }
+
+  /** Call for a queue that has got a repeated event. */
+  hold(queue: AgentQueue, hasListeners: boolean): void {
+    this.#repeated?.add(queue);
+    queue.isHeld ||= this.#repeated !== undefined || !hasListeners;
+  }
+
+  /** Keeps or drops a new event while the app has no listener. `queue` is that of its agent, if there is one. */
+  take(
+    memory: FrameMemory,
+    word: number,
+    event: EmittedEvent,
+    queue: AgentQueue | undefined,
+  ): void {
+    const length = Frame.length(memory.words, word);
+    // Stored events take no room from those of a start. Later they do, or an app that never listens would collect more with each.
+    const keptBytes = this.#repeated === undefined ? this.#spool.bytes : this.#unheardBytes;
+    const isExpected = !this.#hasHadListener || queue?.isHeld === true;
+    if (isExpected && keptBytes + length <= MAX_UNHEARD_BYTES) {
+      this.#unheardBytes += length;
+      this.#queues.append(memory, word, event).isHeld = true;
+      return;
+    }
+    this.noteDropped(event.agent);
+    this.#queues.end(memory, word, Frame.source(memory.words, word));
+  }
+
+  noteDropped(agent: string): void {
+    this.#thread.drops.note(UNHEARD, agent);
+  }
+
+  /** Call when a listener has got its lines. */
+  onListener(): void {
+    // Not at once, so that the listeners that the app adds together all get the events.
+    queueMicrotask(() => {
+      this.#hasHadListener = true;
+      for (const queue of this.#queues.byAgent.values())
+        if (queue.isHeld && this.#repeated?.has(queue) !== true) this.#release(queue);
+    });
+  }
+
+  #release(queue: AgentQueue): void {
+    if (this.#queues.byAgent.get(queue.agent) !== queue) return;
+    queue.isHeld = false;
+    this.#queues.trim(queue);
+  }
+
+  /** Call about once a second. */
+  tick(): void {
+    const [agent] = this.#hasHadListener ? [] : this.#queues.byAgent.keys();
+    if (agent !== undefined && ++this.#unheardTicks === UNHEARD_TICKS)
+      this.#thread.ports.log.warn({ actor: agent }, NO_LISTENER);
+  }
+}
