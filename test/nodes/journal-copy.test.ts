@@ -386,7 +386,7 @@ test("a node that was partitioned until its log was gone reports only what it ha
       isHere: () => false,
       gateway: {},
       storeFailure() {},
-      heldEvents: { begin() {}, flush() {} },
+      events: { waitingSectors: [] },
       disown() {},
       learnOperations() {},
       discard() {},

@@ -146,13 +146,14 @@ test("an event is repeated after a crash or a stop until its listener's promise 
   });
   await mesh.ask(ONE, "sell");
   for (const restart of ["crash", "redeploy", "crash", "redeploy"]) {
-    await mesh.advance(3000);
+    // For its first minute, a process keeps repeated events for listeners that are added late.
+    await mesh.advance(63_000);
     await mesh[restart]();
   }
   expect(calls).toEqual([undefined, true, true]);
 });
 
-test("a listener that fails on a repeat does not end the process, or get that event again", async () => {
+test("a listener that fails on a repeat does not end the process, and gets that event again", async () => {
   const { mesh } = await meshOf(
     { sell: (state, ctx) => ctx.emit("sold", ++state.sum) },
     { log: "error" },
@@ -166,9 +167,9 @@ test("a listener that fails on a repeat does not end the process, or get that ev
   await mesh.crash();
   await mesh.advance(3000);
   expect(JSON.stringify(mesh.logs())).toContain("no such product");
+  const before = calls;
   await mesh.redeploy();
-  await mesh.advance(3000);
-  expect(calls).toBe(2);
+  expect(calls).toBe(before + 1);
 });
 
 test("a restart by hand reports the turn that it interrupts, whose letter outlasts a stop", async () => {

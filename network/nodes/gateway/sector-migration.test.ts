@@ -106,7 +106,9 @@ async function departing(
     return () => {};
   };
   const requests = { ask } as unknown as ControlSender;
-  const moves = new SectorMigration({ thread: main.thread, requests, later, map, rows, gateway });
+  const events = { isWorking: () => false };
+  const { thread } = main;
+  const moves = new SectorMigration({ thread, requests, later, map, rows, gateway, events });
   map.place(SECTOR, true);
   const giveUp = (keep = async (states) => void seen.kept.push(states)) =>
     moves.giveUp(SECTOR, { drainMs: 60_000, keep, onPhase() {} });

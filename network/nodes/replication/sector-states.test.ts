@@ -11,7 +11,7 @@ test("a node that stops without a server does not resume a sector that it was ab
   const leases = { incarnation: "a1", held: 1, holds: () => true, statesOf: () => 7 };
   const states = new SectorStates({
     bus: {} as NodeBus,
-    endpoint: { flushed: async () => {} } as NodeEndpoint,
+    endpoint: { flushed: async () => {}, events: { isWritten: true } } as NodeEndpoint,
     // The location of the states cannot be written.
     leases: { ...leases, moveStates: () => undefined } as unknown as SectorLeases,
     config: {} as SharedConfigStore,
@@ -39,7 +39,7 @@ test("a silent node's log is prefetched, except by a node that does not see its 
     const leases = { name: "a", nodes, statesOf: () => "of-b", hostOf: () => ({ node: "b" }) };
     new SectorStates({
       bus: { entries } as unknown as NodeBus,
-      endpoint: { topology: { sectors: 2 } } as NodeEndpoint,
+      endpoint: { topology: { sectors: 2 }, events: { waitingSectors: [] } } as NodeEndpoint,
       leases: leases as unknown as SectorLeases,
       config: {} as SharedConfigStore,
       patienceMs: 1_000,

@@ -28,6 +28,7 @@ export function drawProgram(seed: number, faults: readonly string[], hasNodes: b
     hasSlowDisk: hasNodes || chance.happens(0.5),
     hasSmallMailboxes: chance.happens(0.2),
     hasNodes,
+    hasTroubledListeners: new SeededRandom(seed, "app").happens(0.4),
     cast: [...new Set([anyOf(["stored"]), anyOf(PLAIN_ROLES), ...others])],
     pollers: chance.happens(0.3) ? [anyOf(POLLER_ROLES)] : [],
     actions: [],

@@ -73,7 +73,26 @@ export interface Watch extends Stamp {
   hasLasted?: boolean;
 }
 
+/** A call of one of the troubled listeners. It has no `end` if its process has died first. */
+export interface ListenerCall extends Stamp {
+  type: "call";
+  listener: "webhook" | "late";
+  agent: string;
+  turn: Turn;
+  host: string;
+  redelivered?: true;
+  end?: CallEnd;
+}
+
+export interface CallEnd extends Stamp {
+  type: "call-end";
+  call: ListenerCall;
+  outcome: "succeeded" | "failed" | "refused";
+}
+
 export type Entry =
+  | ListenerCall
+  | CallEnd
   | Send
   | Turn
   | End
@@ -97,6 +116,10 @@ export class History {
   readonly begun: Turn[] = [];
   /** The keys of the dead letters that are listed when the program has ended. */
   readonly storedLetters = new Set<string>();
+  /** The same for events, by their turns. */
+  readonly eventLetters = new Set<number>();
+  /** The app waits for the mesh to come to rest. */
+  isResting = false;
   /** The time of the latest entry, or the end of a sleep if that is later. */
   busyUntilMs = 0;
   period = 0;

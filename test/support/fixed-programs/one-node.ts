@@ -4,6 +4,7 @@ import { TestRun } from "../../../testing/test-run.ts";
 import { type Observations, programAgents } from "../../agents/program-agents.ts";
 import type { History } from "./history.ts";
 import { killWorker, listen, moduleBehavior, reload, type Stage, settingsOf } from "./stage.ts";
+import { OUTAGE, TroubledListeners } from "./troubled-listeners.ts";
 
 export const FAULTS_OF_ONE_NODE = ["crash", "crash", "worker", "stop", "restart", "reload"];
 
@@ -18,18 +19,30 @@ export function oneNode(history: History, seen: Observations): Stage {
   machine.slowDisk = program.hasSlowDisk;
   history.nowMs = () => mesh.nowMs;
 
+  const troubled = new TroubledListeners(history, (ms, act) => machine.time.later(ms, act));
+
+  function addLateListener(): void {
+    if (!program.hasTroubledListeners) return;
+    const { listeners } = mesh.main;
+    const host = hostOf();
+    const late = troubled.listener("late", () => (hostOf() === host ? host : undefined));
+    troubled.addLate(() => listeners.on("emit", late));
+  }
+
   const faults = {
     worker: (agent) => killWorker(mesh.threads, mesh.workerOf(agent), chance),
     restart: (agent) => void mesh.restart(agent).catch(() => {}),
     reload: () => reload(mesh.threads, program.workers, moduleBehavior(settings)),
-    crash() {
+    async crash() {
       processes++;
-      return mesh.crash({ downMs: chance.pick([1, 100]) });
+      await mesh.crash({ downMs: chance.pick([1, 100]) });
+      addLateListener();
     },
     async stop() {
       await run.stop(chance.pick([0, 1, 30, 1000]));
       processes++;
       await run.start();
+      addLateListener();
     },
   };
 
@@ -37,6 +50,8 @@ export function oneNode(history: History, seen: Observations): Stage {
     async start() {
       await run.start();
       listen(mesh, history);
+      if (program.hasTroubledListeners) mesh.on("emit", troubled.listener("webhook", hostOf));
+      addLateListener();
     },
     app: () => ({ host: hostOf(), tell: mesh.tell, ask: mesh.ask }),
     pass: (ms, isDone) =>
@@ -50,7 +65,12 @@ export function oneNode(history: History, seen: Observations): Stage {
       await faults[kind](agent);
     },
     isWhole: () => mesh.threads.areUp,
+    hasWaitingEvents: () => mesh.main.events.outbox.status() !== undefined,
     deadLetters: () => mesh.deadLetters.list({ limit: 10_000 }),
-    close: () => mesh.stop({ deadlineMs: 0 }),
+    // A test mesh reports a listener's error whose event a crash has taken.
+    close: () =>
+      mesh.stop({ deadlineMs: 0 }).catch((error) => {
+        if (error !== OUTAGE) throw error;
+      }),
   };
 }

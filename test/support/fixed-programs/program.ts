@@ -56,6 +56,8 @@ export interface Program {
   hasSlowDisk: boolean;
   hasSmallMailboxes: boolean;
   hasNodes: boolean;
+  /** Besides its plain listener, the app has some that fail, hang and come late. */
+  hasTroubledListeners: boolean;
   /** The agents that get messages, and those that run a loop of tells. */
   cast: string[];
   pollers: string[];

@@ -42,7 +42,8 @@ export async function runProgram(
   async function passUntilQuiet(): Promise<boolean> {
     const endMs = history.nowMs() + MAX_REST_MS;
     while (history.nowMs() < endMs) {
-      if (!stage.isWhole()) history.busyUntilMs = Math.max(history.busyUntilMs, history.nowMs());
+      if (!stage.isWhole() || stage.hasWaitingEvents())
+        history.busyUntilMs = Math.max(history.busyUntilMs, history.nowMs());
       const leftMs = history.busyUntilMs + QUIET_MS - history.nowMs();
       if (leftMs <= 0) return true;
       await stage.pass(Math.min(500, Math.ceil(leftMs)));
@@ -51,6 +52,7 @@ export async function runProgram(
   }
 
   async function rest(): Promise<void> {
+    history.isResting = true;
     let isReached = await passUntilQuiet();
     // A rollback or a reload may have ended the timer that unstashes.
     for (const agent of program.cast) stage.app().tell(agent, "unstash");
@@ -64,6 +66,7 @@ export async function runProgram(
     for (const { entry, isAlive } of seen.watches.splice(0)) entry.hasLasted = isAlive();
     history.note("rest", { isReached });
     history.period++;
+    history.isResting = false;
   }
 
   async function readStates(): Promise<void> {
@@ -77,7 +80,9 @@ export async function runProgram(
       history.states.set(agents[i], entriesOf(value.changes));
       history.begun.push(...entriesOf(value.begun));
     }
-    for (const { message } of stage.deadLetters()) history.storedLetters.add(message?.key);
+    for (const { message, reason } of stage.deadLetters())
+      if (reason === "listener-failed") history.eventLetters.add(message.value.turn);
+      else history.storedLetters.add(message?.key);
   }
 
   await stage.start();

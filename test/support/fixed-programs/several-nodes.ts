@@ -12,6 +12,7 @@ import { meshWorld, passUntil } from "../simulated-mesh.ts";
 import { SimulatedNode } from "../simulated-node.ts";
 import type { History } from "./history.ts";
 import { killWorker, listen, moduleBehavior, reload, type Stage, settingsOf } from "./stage.ts";
+import { TroubledListeners } from "./troubled-listeners.ts";
 
 export const FAULTS_OF_NODES = [
   "kill",
@@ -43,6 +44,8 @@ export function severalNodes(history: History, seen: Observations): Stage {
   let starts = 0;
   history.nowMs = () => time.currentMs;
 
+  const troubled = new TroubledListeners(history, (ms, act) => time.later(ms, act));
+
   const alive = () => [...processes.values()].filter(({ node }) => node.isAlive);
   const hostsOf = (sector) => alive().filter(({ node }) => node.runs(sector));
 
@@ -61,6 +64,11 @@ export function severalNodes(history: History, seen: Observations): Stage {
     });
     const { actors, events, deadLetters } = localServices(node.mesh.mainServices);
     listen(events, history, () => node.isAlive);
+    if (program.hasTroubledListeners) {
+      const hostOf = () => (node.isAlive ? host : undefined);
+      events.on("emit", troubled.listener("webhook", hostOf));
+      troubled.addLate(() => events.on("emit", troubled.listener("late", hostOf)));
+    }
     processes.set(name, { host, node, settings, actors, deadLetters });
     node.join().catch((error) => node.isAlive && oracle.accuse("sound", `${host}: ${error.stack}`));
   }
@@ -146,6 +154,8 @@ export function severalNodes(history: History, seen: Observations): Stage {
       faults[kind](target, agent);
     },
     isWhole,
+    hasWaitingEvents: () =>
+      alive().some(({ node }) => node.mesh.mainServices.events.outbox.status() !== undefined),
     deadLetters: () => alive().flatMap(({ deadLetters }) => deadLetters.list({ limit: 10_000 })),
     async close() {},
   };

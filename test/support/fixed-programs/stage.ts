@@ -25,6 +25,7 @@ export interface Stage {
   inject(kind: string, agent: string): Promise<void>;
   /** Whether every fault has ended, and all agents run. */
   isWhole(): boolean;
+  hasWaitingEvents(): boolean;
   deadLetters(): readonly { message: unknown }[];
   close(): Promise<void>;
 }

@@ -48,6 +48,12 @@ function textOf(history: History, entry: Entry): string {
     case "event":
     case "answer":
       return `the app gets the ${entry.type} of ${turn}, which shows [${[...new Set(entry.shows)]}]`;
+    case "call": {
+      const what = `${entry.redelivered ? "repeated " : ""}event of ${turn} (${entry.agent})`;
+      return `${entry.listener} on ${entry.host} gets the ${what}: ${entry.end?.outcome ?? "no end"}`;
+    }
+    case "call-end":
+      return `call ${entry.call.seq} ends`;
     case "watch":
       return `${turn} watches ${entry.watched}`;
     case "terminated":

@@ -2,13 +2,16 @@
 import { beforeAll, expect, test } from "vitest";
 import type { History } from "./history.ts";
 import * as delivery from "./invariants/delivery.ts";
+import * as events from "./invariants/events.ts";
 import type { Invariant } from "./invariants/invariant.ts";
 import * as lifecycle from "./invariants/lifecycle.ts";
 import * as order from "./invariants/order.ts";
 import * as storedTurns from "./invariants/stored-turns.ts";
 import { lineOf, storyOf } from "./story.ts";
 
-const INVARIANTS: Invariant[] = [order, delivery, storedTurns, lifecycle].flatMap(Object.values);
+const INVARIANTS: Invariant[] = [order, delivery, storedTurns, lifecycle, events].flatMap(
+  Object.values,
+);
 /** The failing seeds of one invariant that get a story, and those that are listed. */
 const MAX_STORIES = 2;
 const MAX_LISTED = 20;
