@@ -352,6 +352,7 @@ export type NodeCounts = Pick<
   | "lastCascadeMs"
   | "frozen"
   | "threats"
+  | "events"
 > & {
   /** The most recently detected threats. */
   readonly threatList: readonly Threat[];

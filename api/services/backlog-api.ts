@@ -51,10 +51,12 @@ export interface EventBacklog {
   readonly isFull: boolean;
 }
 
-/** The backlogs of this node. */
+/** The backlogs of this node, and the events that wait on any node. */
 export interface BacklogStatus {
-  /** Absent while no event waits. */
+  /** Absent while no event waits. In the status of several nodes, it is the sum of `eventsByNode`. */
   readonly events?: EventBacklog;
+  /** With several nodes: the backlog of each node that has one. Another node's figures are about a second old. */
+  readonly eventsByNode?: readonly (EventBacklog & { readonly node: string })[];
   /** Present once a stop has dropped messages. */
   readonly droppedAtStop?: DroppedMessages;
   /** The messages that wait because their mailboxes are full; absent when there are none. */

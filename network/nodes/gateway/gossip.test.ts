@@ -2,6 +2,7 @@ import { beforeEach, expect, test } from "vitest";
 import { DeadLetterStore } from "../../../actors/inspection/dead-letters.ts";
 import { Incidents } from "../../../actors/inspection/incidents.ts";
 import type { NodeCounts } from "../../../api/mesh/node-api.ts";
+import type { MeshStatus } from "../../../api/mesh/status-api.ts";
 import type { Incident } from "../../../api/services/incident-api.ts";
 import { KpiStats } from "../../../coordination/kpis/kpis.ts";
 import { createTopology } from "../../../coordination/topology/topology.ts";
@@ -125,4 +126,22 @@ test("a large backlog is sent in parts that each fit in a frame", () => {
   }
   expect(errorsAt(two)).toHaveLength(450);
   expect(Math.max(...sizes)).toBeLessThan(200_000);
+});
+
+test("the status sums the backlogs of events, and forgets that of a node that is gone", () => {
+  const backlog = (agent: string, ageMs: number, more: object) => ({
+    ...{ waiting: 2, agents: 1, bytes: 10, failing: 0, failures: 0 },
+    ...{ oldest: { agent, name: "alarm", ageMs }, hasListener: true, isFull: false, ...more },
+  });
+  const counts = { messages: { shed: [0, 0, 0] }, restarts: {}, tasks: { open: [] } };
+  const own = backlog("young", 5, { failing: 1, error: "down" });
+  const local = { ...counts, events: own } as unknown as MeshStatus;
+  const events = backlog("old", 900, { isFull: true });
+  two.desk.counts.set("node.one 1", { ...counts, events } as unknown as NodeCounts);
+  expect(two.desk.status(local)).toMatchObject({
+    events: { waiting: 4, failing: 1, oldest: { agent: "old" }, error: "down", isFull: true },
+    eventsByNode: [own, events],
+  });
+  two.desk.onNodeGone("node.one 1");
+  expect(two.desk.status(local).events).toEqual(own);
 });

@@ -1,8 +1,10 @@
 import type { DeadLetterStore } from "../../../actors/inspection/dead-letters.ts";
 import type { Incidents } from "../../../actors/inspection/incidents.ts";
 import type { DeadLetter, DeadLetters } from "../../../api/mesh/dead-letter-api.ts";
+import type { EmittedEvent } from "../../../api/mesh/mesh-events.ts";
 import type { NodeCounts } from "../../../api/mesh/node-api.ts";
 import type { MeshStatus } from "../../../api/mesh/status-api.ts";
+import type { EventBacklog } from "../../../api/services/backlog-api.ts";
 import type { CircuitStatus } from "../../../api/services/circuit-api.ts";
 import type { Incident } from "../../../api/services/incident-api.ts";
 import { type KpiChanges, KpiShares } from "../../../coordination/kpis/kpi-shares.ts";
@@ -68,6 +70,8 @@ const SPANS = 8;
 /** Longest dead letter payload that is included, in bytes, and longest incident error, in characters. */
 const MESSAGE_BYTES = 2_048;
 const ERROR_LENGTH = 500;
+/** Maximum characters of an emitted event's name. */
+export const MAX_EVENT_NAME = 500;
 /** Maximum incidents, and dead letters, kept per process. */
 const KEPT = 1_000;
 /** Maximum number of ended processes that are remembered. */
@@ -145,8 +149,11 @@ export class Gossip {
   }
 
   #withoutLongMessage(letter: DeadLetter): DeadLetter {
-    const isLong = this.#codec.encode(letter.message) > MESSAGE_BYTES;
-    return isLong ? { ...letter, message: undefined } : letter;
+    if (this.#codec.encode(letter.message) <= MESSAGE_BYTES) return letter;
+    if (letter.reason !== "listener-failed") return { ...letter, message: undefined };
+    // Listings name the event, so leave out only its value.
+    const { agent, name } = letter.message as EmittedEvent;
+    return { ...letter, message: { agent, name: name.slice(0, MAX_EVENT_NAME) } };
   }
 
   /** Applies a node's gossip. `offsetMs` is its clock minus ours. */
@@ -211,7 +218,15 @@ export class Gossip {
 
   /** This node's status with the counters of all other nodes added. */
   status(local: MeshStatus): MeshStatus {
-    return [...this.counts.values()].reduce(add, local);
+    const status = [...this.counts.values()].reduce(add, local);
+    const eventsByNode = [
+      ...(local.events ? [{ ...local.events, node: this.#sources.name() }] : []),
+      ...[...this.counts].flatMap(([key, { events }]) =>
+        events ? { ...events, node: nameOf(key) } : [],
+      ),
+    ];
+    if (eventsByNode.length === 0) return status;
+    return { ...status, events: sumBacklogs(eventsByNode), eventsByNode };
   }
 
   kpis(): Kpis {
@@ -255,6 +270,18 @@ function add(status: MeshStatus, counts: NodeCounts): MeshStatus {
     restarts: sumCounts(status.restarts, [counts.restarts]),
     conflictsLastHour: (status.conflictsLastHour ?? 0) + (counts.conflictsLastHour ?? 0),
     ...(cascades.length > 0 && { lastCascadeMs: Math.min(...cascades) }),
+  };
+}
+
+function sumBacklogs(backlogs: readonly EventBacklog[]): EventBacklog {
+  const oldestFirst = backlogs.toSorted((one, other) => other.oldest.ageMs - one.oldest.ageMs);
+  const error = oldestFirst.find((each) => each.error !== undefined)?.error;
+  return {
+    ...sumCounts({ waiting: 0, agents: 0, bytes: 0, failing: 0, failures: 0 }, backlogs),
+    oldest: oldestFirst[0].oldest,
+    ...(error !== undefined && { error }),
+    hasListener: backlogs.every(({ hasListener }) => hasListener),
+    isFull: backlogs.some(({ isFull }) => isFull),
   };
 }
 

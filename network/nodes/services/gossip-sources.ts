@@ -1,7 +1,8 @@
 import type { NodeCounts } from "../../../api/mesh/node-api.ts";
+import type { EventBacklog } from "../../../api/services/backlog-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
-import { Gossip, type GossipSources } from "../gateway/gossip.ts";
+import { Gossip, type GossipSources, MAX_EVENT_NAME } from "../gateway/gossip.ts";
 import type { NodeParts } from "../node-parts.ts";
 import type { DistributedEvents } from "./events.ts";
 import type { LocalServices } from "./local-services.ts";
@@ -55,7 +56,7 @@ function countsOf(local: Sources): NodeCounts {
   const status = local.status();
   const { open, finished, paused } = local.tasks.own();
   const { heartbeats, messages, lost, restarts, workers } = status;
-  const { conflictsLastHour, lastCascadeMs, frozen, threats } = status;
+  const { conflictsLastHour, lastCascadeMs, frozen, threats, events } = status;
   return {
     heartbeats,
     messages,
@@ -67,5 +68,11 @@ function countsOf(local: Sources): NodeCounts {
     tasks: { open: open.slice(0, MAX_TASKS), finished, paused, counts: status.tasks },
     operations: local.operations.list().slice(0, MAX_OPERATIONS),
     ...defined({ threats, frozen, conflictsLastHour, lastCascadeMs }),
+    ...(events && { events: withShortName(events) }),
   };
+}
+
+function withShortName(backlog: EventBacklog): EventBacklog {
+  const { oldest } = backlog;
+  return { ...backlog, oldest: { ...oldest, name: oldest.name.slice(0, MAX_EVENT_NAME) } };
 }
