@@ -29,6 +29,7 @@ const FROZEN: FreezeResult = {
     snapshots: 28_647,
     withoutSnapshot: 1_200,
     messages: 41,
+    events: 0,
     timers: 7,
     children: 0,
     unkept: 0,

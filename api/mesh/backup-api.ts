@@ -25,6 +25,8 @@ export interface BackupManifest {
   /** With several nodes: the sectors that each contributed, from 0. Not every manifest has it. */
   readonly sectorsByNode?: SectorsByNode;
   readonly messages: number;
+  /** Events of `ctx.emit` that a listener had not finished. Absent if there are none. */
+  readonly events?: number;
   /** Entries in the conflict log; null if there was no log. */
   readonly conflictEntries: number | null;
   /** The first 100 named agents that were damaged, and are damaged in the backup too. Absent if there are none. */

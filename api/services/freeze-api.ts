@@ -43,12 +43,14 @@ export interface Preserved {
   /** Agents whose state is not saved: after a start from the file they begin with `init`. */
   readonly withoutSnapshot: number;
   readonly messages: number;
+  /** Events of `ctx.emit` that a listener has not finished. */
+  readonly events: number;
   readonly timers: number;
   /** Spawned children. */
   readonly children: number;
   /**
-   * Timers and spawned children that are not saved, because a child's behavior is not exported by an agent module or
-   * custody is full. After a start from the file, a missing child is reported as `lost`.
+   * Timers, spawned children and events that are not saved, because a child's behavior is not exported by an agent module
+   * or custody is full. After a start from the file, a missing child is reported as `lost`.
    */
   readonly unkept: number;
   /** Operations that run or wait. A mesh that starts from the file resumes them. */

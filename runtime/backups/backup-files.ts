@@ -92,6 +92,7 @@ export async function writeBackup(
       ...(await agentsIn(cut)),
       ...(sectorsByNode && { sectorsByNode }),
       messages: cut.messages.length,
+      ...(cut.events?.length ? { events: cut.events.length } : {}),
       conflictEntries: entries ?? null,
       ...(damaged.length > 0 && { damaged }),
       ...(scheduledBy && { scheduledBy }),

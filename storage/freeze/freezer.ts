@@ -253,6 +253,7 @@ export class Freezer {
       ...countStates(cut),
       ...(named && { named }),
       messages: cut.messages.length,
+      events: cut.events?.length ?? 0,
       timers: cut.belongings.filter(({ kind }) => kind === "timer").length,
       children: cut.belongings.filter(({ kind }) => kind === "child").length,
       unkept: this.#threads().reduce((sum, { control }) => sum + control[CONTROL_UNKEPT], 0),

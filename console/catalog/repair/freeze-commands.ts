@@ -87,9 +87,10 @@ function renderFreeze(result: FreezeResult, style: Style): string {
   if (preserved !== undefined) {
     const { snapshots, named, messages, bytes, withoutSnapshot, unkept } = preserved;
     facts.push(formatContents(named, snapshots, messages));
-    for (const what of ["timers", "children", "operations"] as const)
+    for (const what of ["events", "timers", "children", "operations"] as const)
       if (preserved[what] > 0) facts.push(`${formatNumber(preserved[what])} ${what}`);
-    if (unkept > 0) facts.push(`${formatNumber(unkept)} timers and children cannot be preserved`);
+    if (unkept > 0)
+      facts.push(`${formatNumber(unkept)} timers, children and events cannot be preserved`);
     if (bytes !== undefined) facts.push(formatBytes(bytes));
     if (withoutSnapshot > 0)
       facts.push(

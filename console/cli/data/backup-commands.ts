@@ -140,6 +140,9 @@ function renderList({ backups, unreadable = [] }: BackupList, style: Style): str
     STATES: { right: ({ snapshots }) => formatNumber(snapshots) },
     NAMED: { right: ({ named }) => formatNumber(total(named)) },
     MESSAGES: { right: ({ messages }) => formatNumber(messages) },
+    EVENTS: backups.some(({ events }) => events !== undefined) && {
+      right: ({ events = 0 }) => formatNumber(events),
+    },
     "CONFLICT LOG": {
       right: ({ conflictEntries: count }) => (count === null ? "none" : formatNumber(count)),
     },
@@ -178,7 +181,8 @@ function damageLines({ damaged }: Backup, style: Style): string[] {
   ];
 }
 
-function contentsOf({ snapshots, agents, named, messages, conflictEntries }: Backup): string {
+function contentsOf(backup: Backup): string {
+  const { snapshots, agents, named, messages, events, conflictEntries } = backup;
   const log =
     conflictEntries === null
       ? "no conflict log"
@@ -189,6 +193,7 @@ function contentsOf({ snapshots, agents, named, messages, conflictEntries }: Bac
     ...(named === undefined || agents > 0 ? [fixed] : []),
     "latency statistics of all agents",
     `${formatNumber(messages)} messages`,
+    ...(events === undefined ? [] : [formatCount(events, "event")]),
     log,
   ].join(", ");
 }

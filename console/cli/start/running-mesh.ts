@@ -407,9 +407,10 @@ function restoredLine({ journal }: Mesh): string | undefined {
 
 /** Describes what was and was not restored from a frozen mesh. */
 function thawMessage(cut: Cut): string {
-  const { takenMs, messages, operations } = cut;
+  const { takenMs, messages, operations, events = [] } = cut;
   const { snapshots, withoutSnapshot: stateless } = countStates(cut);
   const parts = [formatContents(countNamed(cut), snapshots, messages.length)];
+  if (events.length > 0) parts.push(`${formatNumber(events.length)} events`);
   if (stateless > 0)
     parts.push(`${formatNumber(stateless)} agents without a snapshot start from scratch`);
   if (operations.length > 0)
