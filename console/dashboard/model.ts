@@ -29,6 +29,12 @@ export interface Status {
     readonly count: number;
     readonly next: { readonly arrivalMs: number };
   };
+  /** The events of `ctx.emit` that wait on any node; absent if none does. */
+  readonly events?: {
+    readonly waiting: number;
+    readonly oldest: { readonly agent: string; readonly name: string; readonly ageMs: number };
+    readonly hasListener: boolean;
+  };
   readonly uptimeMs: number;
   readonly state: string;
   /** The frozen scopes: `all`, or addresses. */

@@ -32,6 +32,7 @@ import { avoidedRegions, trippedCircuits } from "./barriers.ts";
 import { clockLines } from "./clock-health.ts";
 import { describeDown, describeFailing, failingAgents, unreachableAgents } from "./concerns.ts";
 import { diskLines } from "./disk-health.ts";
+import { eventHealthLines } from "./event-backlog.ts";
 import { failedRunLines } from "./failed-runs.ts";
 import { fullLetterLines } from "./full-letters.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
@@ -78,8 +79,8 @@ const SCALE = " (impedance, 0 to 1,000)";
 /**
  * Runs the check at `nowMs`, ms since the epoch.
  *
- * Critical: under 95% active, a stalled agent, a full overflow, an open threat, a blocked worker, a tripped sector, an
- * unresolved priority-4 conflict, a damaged agent, a state that the code cannot read.
+ * Critical: under 95% active, a stalled agent, a full overflow or backlog of events, an open threat, a blocked worker, a
+ * tripped sector, an unresolved priority-4 conflict, a damaged agent, a state that the code cannot read.
  * Attention includes a KPI missed in the last hour, anything frozen, a sector or cluster that is routed around, an operation
  * that could not begin in the last hour, an agent that is offline, quarantined, crashing or behind, a worker lost or
  * no backup within a day, a waiting review, a high conflict rate and unusually slow agents. Both exit with 1.
@@ -102,6 +103,7 @@ export async function healthOf(
     ...unsentLines(mesh, nowMs),
     ...nodeLines(mesh),
     ...backlogLines(mesh),
+    ...eventHealthLines(mesh),
     ...crashLines(mesh.incidents(), nowMs),
     ...lagLines(mesh.status()),
     ...(activity === undefined ? [] : [...actionLines(activity), ...unreadableLines(activity)]),

@@ -39,6 +39,7 @@ export function metricsOf(mesh: Mesh, kinds: KindTable = {}): string {
   const families = familiesText({
     ...agentFamilies(status),
     ...messageFamilies(status),
+    ...eventFamilies(status),
     ...safeguardFamilies(mesh, status),
     ...(nodes && nodeFamilies(nodes)),
     ...kindFamilies(kinds),
@@ -133,6 +134,18 @@ function messageFamilies(status: StatusDocument): Families {
     mesh_agents_stalled: ["Agents whose messages wait without progress.", stalled?.count ?? 0],
     mesh_messages_lost: ["Messages unaccounted for; should be 0.", status.lost],
     mesh_conflicts_last_hour: ["Conflicts of the last hour.", status.conflictsLastHour],
+  };
+}
+
+/** There is no counter of failed calls: the status has their number only while events wait, so a scrape would miss some. */
+function eventFamilies({ events }: StatusDocument): Families {
+  const { waiting = 0, failing = 0, oldest, hasListener = true, isFull = false } = events ?? {};
+  return {
+    mesh_events_waiting: ["Events of ctx.emit that a listener has not finished.", waiting],
+    mesh_events_oldest_seconds: ["Age of the oldest of those.", (oldest?.ageMs ?? 0) / 1_000],
+    mesh_events_failing_agents: ["Agents whose next event a listener has failed on.", failing],
+    mesh_events_backlog_full: ["1 while a full backlog refuses turns.", isFull && hasListener],
+    mesh_events_without_listener: ["1 while events wait for a first listener.", !hasListener],
   };
 }
 

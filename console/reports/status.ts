@@ -13,6 +13,7 @@ import {
 } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 import { type Concern, concernLines, recommendationFor } from "./concerns.ts";
+import { eventCountLine, eventDetailLines } from "./event-backlog.ts";
 import { type KindTable, kindLines } from "./kind-counts.ts";
 import { describeT, type WaitingOperations } from "./open-operations.ts";
 import { describeIncompatible, describeOutage } from "./silent-nodes.ts";
@@ -98,6 +99,7 @@ export function renderStatus(status: StatusDocument, style: Style): string {
     ...taskLine(status),
     overflow && `Messages in overflow: ${overflowColour(formatNumber(overflow.messages))}`,
     stalled && `Stalled agents: ${style.red(formatNumber(stalled.count))}`,
+    eventCountLine(status, style),
     ...trustLine(status, style),
     journal?.state === "failing" && `Journal: ${style.red("cannot be written")}`,
     droppedLogLines > 0 && `Log lines dropped: ${style.yellow(formatNumber(droppedLogLines))}`,
@@ -108,6 +110,7 @@ export function renderStatus(status: StatusDocument, style: Style): string {
   const { concerns = [], recommendation } = status;
   return present([
     box("MESH-30K STATUS", present(lines), style),
+    ...eventDetailLines(status, style),
     ...concernLines(concerns, style),
     typeof recommendation === "string" && `Recommendation: ${recommendation}`,
   ]).join("\n");

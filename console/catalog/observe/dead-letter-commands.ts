@@ -2,6 +2,7 @@
 
 import type { DeadLetter, DeadLetters } from "../../../api/mesh/dead-letter-api.ts";
 import { DEAD_LETTER_REASONS } from "../../../api/mesh/dead-letter-reasons.ts";
+import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { briefly, type MeshCommand, meshCommand } from "../../command/command.ts";
 import {
@@ -14,6 +15,7 @@ import {
   textOption,
 } from "../../command/parameters.ts";
 import { wholeNumber } from "../../command/values.ts";
+import { eventOf, replayRefusalOf } from "../../reports/event-backlog.ts";
 import { renderSilence, type Silence, silenceOf } from "../../reports/silent-nodes.ts";
 import { ConsoleError } from "../../terminal/exit.ts";
 import {
@@ -22,6 +24,7 @@ import {
   formatMoment,
   formatNumber,
   present,
+  shortened,
 } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { tableOf } from "../../terminal/table.ts";
@@ -29,11 +32,16 @@ import { escapeControls } from "../../terminal/text-width.ts";
 
 const ACTIONS = ["list", "summary", "replay", "discard"] as const;
 
+/** Present if the replay of an event was refused: why. */
+interface EventRefusal {
+  readonly refusal?: string;
+}
+
 type Outcome =
   | ({ readonly letters: readonly DeadLetter[] } & Silence)
   | ({ readonly summary: ReturnType<DeadLetters["summary"]> } & Silence)
-  | { readonly replayed: number; readonly accepted: boolean }
-  | { readonly counts: Awaited<ReturnType<DeadLetters["replayAll"]>> }
+  | ({ readonly replayed: number; readonly accepted: boolean } & EventRefusal)
+  | ({ readonly counts: Awaited<ReturnType<DeadLetters["replayAll"]>> } & EventRefusal)
   | Awaited<ReturnType<DeadLetters["discard"]>>;
 
 /** `dead-letters [list|summary|replay [ID]|discard [ID]]`. */
@@ -44,7 +52,9 @@ export const deadLettersCommand: MeshCommand = meshCommand({
     "Without an id, replay resends the dead letters that match --reason, --target and --node, or --all of them, " +
     "oldest first. Without --reason, it leaves out calls whose caller was told that they timed out or were aborted. " +
     "discard selects in the same way, and deletes permanently. It leaves a failed run's letter: use runs cancel. " +
-    "Exit code 1 if any other remains. List them first with the same filter.",
+    "Exit code 1 if any other remains. List them first with the same filter. " +
+    "A listener-failed letter is an event of ctx.emit that a listener has refused or kept failing on, or whose listener was removed. " +
+    "Its target is the agent that emitted it. Its replay requires a listener, and room in the backlog of events.",
   parameters: {
     action: choiceArgument(
       ACTIONS,
@@ -78,6 +88,7 @@ export const deadLettersCommand: MeshCommand = meshCommand({
   examples: [
     "dead-letters",
     "dead-letters summary",
+    "dead-letters --reason listener-failed",
     "dead-letters replay 17",
     "dead-letters replay --target 'lamp:*' --reason refused",
     "dead-letters discard --target lamp:porch",
@@ -101,11 +112,9 @@ export const deadLettersCommand: MeshCommand = meshCommand({
     if (id !== undefined) checkKnown(mesh.deadLetters, id, node);
     if (action === "discard")
       return mesh.deadLetters.discard(defined({ id, node, reason, target, all }));
-    if (id !== undefined)
-      return { replayed: id, accepted: await mesh.deadLetters.replay(id, node) };
+    if (id !== undefined) return replayOne(mesh, id, node);
     const filter = defined({ reason, target, limit });
-    if (action === "replay")
-      return { counts: await mesh.deadLetters.replayAll({ ...filter, ...(node && { node }) }) };
+    if (action === "replay") return replayMany(mesh, { ...filter, ...(node && { node }) });
     const silence = silenceOf(mesh.status().nodes);
     if (action === "summary") return { summary: mesh.deadLetters.summary(), ...silence };
     return { ...silence, letters: mesh.deadLetters.list({ limit: 50, ...filter }) };
@@ -130,6 +139,36 @@ function checkKnown(letters: DeadLetters, id: number, node: string | undefined):
   if (!known) throw new ConsoleError("CONSOLE_NO_LETTER", `no dead letter has the id ${id}`);
 }
 
+async function replayOne(mesh: Mesh, id: number, node: string | undefined): Promise<Outcome> {
+  const accepted = await mesh.deadLetters.replay(id, node);
+  if (accepted) return { replayed: id, accepted };
+  const holder = node ?? mesh.status().nodes?.nodes.find(({ here }) => here)?.name;
+  const letter = eventLetters(mesh).find((each) => each.id === id && each.node === holder);
+  return { replayed: id, accepted, ...refusalOf(mesh, letter) };
+}
+
+async function replayMany(
+  mesh: Mesh,
+  filter: NonNullable<Parameters<DeadLetters["replayAll"]>[0]>,
+): Promise<Outcome> {
+  const counts = await mesh.deadLetters.replayAll(filter);
+  const { reason = "listener-failed", target, node, limit } = filter;
+  // With a limit, the letters that remain need not have been tried.
+  const isRefused = counts.remaining > 0 && (limit === undefined || counts.replayed === 0);
+  if (!isRefused || reason !== "listener-failed") return { counts };
+  const letter = eventLetters(mesh, target).find((each) => (node ?? each.node) === each.node);
+  return { counts, ...refusalOf(mesh, letter) };
+}
+
+function eventLetters({ deadLetters }: Mesh, target?: string): readonly DeadLetter[] {
+  const limit = Number.MAX_SAFE_INTEGER;
+  return deadLetters.list({ reason: "listener-failed", limit, ...defined({ target }) });
+}
+
+function refusalOf(mesh: Mesh, letter: DeadLetter | undefined): EventRefusal {
+  return letter === undefined ? {} : { refusal: replayRefusalOf(mesh.status(), letter.node) };
+}
+
 function renderOutcome(outcome: Outcome, style: Style): string {
   if ("letters" in outcome) {
     const { letters } = outcome;
@@ -140,15 +179,12 @@ function renderOutcome(outcome: Outcome, style: Style): string {
       AT: ({ atMs }) => formatMoment(atMs),
       REASON: ({ reason }) => reason,
       TARGET: ({ target }) => target,
-      FROM: ({ sender }) => sender ?? "outside",
+      FROM: ({ reason, sender }) => (reason === "listener-failed" ? "–" : (sender ?? "outside")),
       PRIORITY: { right: ({ priority }) => String(priority) },
       RUN: letters.some((letter) => runOf(letter) !== "–") && runOf,
-      MESSAGE: ({ message, hasLargeArguments }) => {
-        const text = message === undefined ? "–" : escapeControls(briefly(message));
-        return hasLargeArguments ? `${text} with arguments in the store` : text;
-      },
+      MESSAGE: messageOf,
     });
-    return renderSilence(page, outcome, style);
+    return renderSilence([page, ...errorLines(letters)].join("\n"), outcome, style);
   }
   if ("summary" in outcome)
     return renderSilence(renderSummary(outcome.summary, style), outcome, style);
@@ -165,15 +201,40 @@ function renderOutcome(outcome: Outcome, style: Style): string {
     return present([
       `${formatCount(replayed, "dead letter")} replayed`,
       remaining > 0 && style.red(`${formatNumber(remaining)} more in the list`),
+      outcome.refusal !== undefined && `events were refused, because ${outcome.refusal}`,
       leftOut !== undefined &&
         style.yellow(
           `${formatCount(leftOut, "call")} left out: each timed out or was aborted, so its caller may have repeated it. To replay one, name its id or --reason`,
         ),
     ]).join("; ");
   }
+  if (outcome.refusal !== undefined)
+    return `dead letter ${outcome.replayed}: ${style.red("refused")}, because ${outcome.refusal}; it stays in the list`;
   return outcome.accepted
     ? `dead letter ${outcome.replayed}: ${style.green("accepted")}`
     : `dead letter ${outcome.replayed}: ${style.red("refused again")}; it stays in the list`;
+}
+
+function messageOf(letter: DeadLetter): string {
+  const event = eventOf(letter);
+  if (event !== undefined) {
+    const value = event.value === undefined ? "" : ` ${briefly(event.value)}`;
+    return escapeControls(`event "${shortened(event.name, 80)}"${value}`);
+  }
+  const text = letter.message === undefined ? "–" : escapeControls(briefly(letter.message));
+  return letter.hasLargeArguments ? `${text} with arguments in the store` : text;
+}
+
+/** The listeners' errors, each once. They follow the table, whose rows are cut at the terminal's width. */
+function errorLines(letters: readonly DeadLetter[]): string[] {
+  const failed = letters.filter(({ error }) => error !== undefined);
+  return Array.from(
+    Map.groupBy(failed, ({ error }) => error),
+    ([error, alike]) => {
+      const ids = alike.map(({ id, node }) => (node === undefined ? id : `${id} on ${node}`));
+      return escapeControls(`error of ${ids.join(", ")}: ${error}`);
+    },
+  );
 }
 
 function runOf({ run, signalRun }: DeadLetter): string {

@@ -54,6 +54,7 @@ export function showStatus(status: Status, health: FeedHealth | undefined, nowMs
       .map(([level, open]) =>
         fact("Circuits not closed", `${count(open)} ${level}`, toneOf("breakers") || "poor"),
       ),
+    ...eventFacts(status, toneOf("events")),
     ...nodeFacts(status, toneOf("nodes")),
     ...threatFacts(status),
     fact("In flight", count(status.messages.inFlight)),
@@ -83,6 +84,16 @@ function waitingFacts({ waitingOperations: waiting }: Status, nowMs: number): HT
   if (waiting === undefined) return [];
   const left = duration(Math.max(0, waiting.next.arrivalMs - nowMs));
   return [fact("Waiting operations", `${count(waiting.count)}, next in ${left}`)];
+}
+
+/** Empty while no event waits. A listener's error is among the findings of `health`. */
+function eventFacts({ events }: Status, tone: string): HTMLElement[] {
+  if (events === undefined) return [];
+  const { waiting, oldest, hasListener } = events;
+  return [
+    fact("Events waiting", `${count(waiting)}${hasListener ? "" : ", no listener"}`, tone),
+    fact("Oldest event", `${oldest.name} of ${oldest.agent}, ${duration(oldest.ageMs)}`, tone),
+  ];
 }
 
 /** The nodes of the mesh and their problems; empty for a single process. */
