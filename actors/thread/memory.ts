@@ -11,6 +11,7 @@ import {
   createRegistry,
   type Registry,
   registryBytes,
+  registryColumns,
 } from "../../coordination/registry/registry.ts";
 import {
   createRemoteSigns,
@@ -192,7 +193,7 @@ export function createMemory(
   const threadOf = placeIndices(topology, threads - 1, children);
   new Uint8Array(placement).set(threadOf);
   const registry = new SharedArrayBuffer(registryBytes(topology.rows));
-  const { state, waitsOn, unused } = createRegistry(registry, topology.rows);
+  const { state, waitsOn, unused } = registryColumns(registry, topology.rows);
   waitsOn.fill(-1, 0, topology.spawnBase);
   unused[0] = topology.spawnCapacity;
   // Mark the growth reserve and the named rows as vacant before any worker starts its agents.

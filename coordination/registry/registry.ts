@@ -92,12 +92,16 @@ export const REGISTRY_LAYOUT = {
 /** The names of the registry's columns, in their order. */
 export const REGISTRY_COLUMNS = Object.keys(REGISTRY_LAYOUT) as (keyof typeof REGISTRY_LAYOUT)[];
 
-/** The columns of the registry as seen by one thread. Index them by actor index. */
-export interface Registry extends Columns<typeof REGISTRY_LAYOUT> {
+/** The columns of the registry, which all threads share. Index them by actor index. */
+export interface RegistryColumns extends Columns<typeof REGISTRY_LAYOUT> {
   /** Number of rows. */
   readonly rows: number;
   /** One word, not a column: how many rows at the end have never been used. See {@link rowsInUse}. */
   readonly unused: Int32Array;
+}
+
+/** The registry as seen by one thread. */
+export interface Registry extends RegistryColumns {
   /** Not shared: each thread watches the samples of its own rows. */
   readonly shifts: { readonly latency: ShiftDetector; readonly processing: ShiftDetector };
 }
@@ -143,10 +147,20 @@ export function useRows({ rows, unused }: Registry, end: number): void {
     Atomics.compareExchange(unused, 0, seen, left);
 }
 
-/** Creates one thread's view of a registry buffer. Throws RangeError if the buffer is too small. */
-export function createRegistry(buffer: ArrayBufferLike, rows: number): Registry {
+/**
+ * Opens only the shared columns, for code that drops its view again. A {@link Registry} has private buffers of several MiB.
+ * Once glibc has freed one of those, it serves all smaller buffers from its pools, where even unused pages take memory.
+ * Throws RangeError if the buffer is too small.
+ */
+export function registryColumns(buffer: ArrayBufferLike, rows: number): RegistryColumns {
   const columns = columnViews(REGISTRY_LAYOUT, buffer, rows);
   const unused = new Int32Array(buffer, tableBytes(REGISTRY_LAYOUT, rows), 1);
+  return { rows, unused, ...columns };
+}
+
+/** Creates one thread's view of a registry buffer. Throws RangeError if the buffer is too small. */
+export function createRegistry(buffer: ArrayBufferLike, rows: number): Registry {
+  const { rows: _, unused, ...columns } = registryColumns(buffer, rows);
   const shifts = { latency: new ShiftDetector(rows), processing: new ShiftDetector(rows) };
   // The copy has a hidden class, which all registries share, so field access needs no lookup.
   return Object.freeze({ rows, unused, shifts, ...columns });

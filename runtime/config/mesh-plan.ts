@@ -9,7 +9,7 @@ import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import { defined } from "../../coordination/primitives/values.ts";
-import { createRegistry } from "../../coordination/registry/registry.ts";
+import { registryColumns } from "../../coordination/registry/registry.ts";
 import { smallOverflow } from "../../mailbox/overflow-memory.ts";
 import { is32Bit } from "../../platform/heap.ts";
 import { topologyFrom } from "../../storage/freeze/cut-topology.ts";
@@ -81,7 +81,7 @@ export function planMesh(
       createMemory(topology, threads, lanes, custodyBytes, predictor, children, overflow),
     ),
   };
-  const registry = createRegistry(plan.memory.registry, topology.rows);
+  const registry = registryColumns(plan.memory.registry, topology.rows);
   markPrograms(registry, settings, options.agent, topologyFrom(options));
   markUnclassified(registry, settings, options.agent, topologyFrom(options));
   return plan;

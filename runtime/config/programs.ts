@@ -1,5 +1,5 @@
 import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import type { Registry } from "../../coordination/registry/registry.ts";
+import type { RegistryColumns } from "../../coordination/registry/registry.ts";
 import { PEOPLE } from "../../coordination/topology/impedance-class.ts";
 import type { Topology, TopologyOptions } from "../../coordination/topology/topology.ts";
 import { roleAt } from "../../coordination/topology/tree.ts";
@@ -11,7 +11,7 @@ import { type AgentModules, canBePeople, isServiceAdapter } from "./agent-module
  * kind, or by giving that class a module of its own.
  */
 export function markPrograms(
-  registry: Registry,
+  registry: RegistryColumns,
   { topology, modules, moduleOf }: AgentModules & { readonly topology: Topology },
   agent: MeshOptions["agent"],
   given: TopologyOptions,
@@ -36,7 +36,7 @@ export function markPrograms(
  * The labels themselves stay, because journals and other nodes compare them.
  */
 export function markUnclassified(
-  registry: Registry,
+  registry: RegistryColumns,
   { topology, modules, moduleOf }: AgentModules & { readonly topology: Topology },
   agent: MeshOptions["agent"],
   given: TopologyOptions,
