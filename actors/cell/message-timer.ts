@@ -44,6 +44,8 @@ export class MessageTimer implements TimerTarget {
   readonly turn: number;
   /** `init` or `restore` has started it. */
   readonly isOfHook: boolean;
+  /** Its agent's next timer: see `timer-set.ts`. */
+  next: MessageTimer | undefined = undefined;
 
   constructor(
     timers: TimerOwner,
