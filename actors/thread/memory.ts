@@ -1,5 +1,5 @@
 import type { RestartType, Supervision, SupervisionPolicy } from "../../api/mesh/supervision.ts";
-import { type WaitGraphSize, waitGraphBytes } from "../../coordination/deadlocks/wait-edges.ts";
+import { waitGraphBytes, waitGraphSize } from "../../coordination/deadlocks/wait-edges.ts";
 import { WaitGraph } from "../../coordination/deadlocks/wait-graph.ts";
 import {
   createEstimateMemory,
@@ -232,7 +232,7 @@ export function createMemory(
     heapBytes: new SharedArrayBuffer(threads * Float64Array.BYTES_PER_ELEMENT),
     clusters: new SharedArrayBuffer(clusterSummariesBytes(topology)),
     sectors: new SharedArrayBuffer(sectorSummariesBytes(topology)),
-    waits: new SharedArrayBuffer(waitGraphBytes(waitGraphSize(topology, threads))),
+    waits: createWaits(topology, threads, WATCHED_ASKS),
     shapes: new SharedArrayBuffer(shapesBytes(threads)),
     placement,
     gates: new SharedArrayBuffer(gatesBytes(topology.sectors)),
@@ -250,8 +250,9 @@ export function createMemory(
 /** Maximum concurrent asks per thread that deadlock detection tracks. A cycle through further asks ends in MESH_TIMEOUT. */
 const WATCHED_ASKS = 65_536;
 
-function waitGraphSize(topology: Topology, threads: number): WaitGraphSize {
-  return { rows: topology.rows, threads, edgesPerThread: WATCHED_ASKS };
+/** Allocates a wait graph that tracks at most `asks` concurrent asks per thread. */
+export function createWaits({ rows }: Topology, threads: number, asks: number): SharedArrayBuffer {
+  return new SharedArrayBuffer(waitGraphBytes({ rows, threads, edgesPerThread: asks }));
 }
 
 /** Lane sizes that suit the plan's largest message. */
@@ -342,7 +343,11 @@ export function viewMemory(plan: MeshPlan, thread: number, epoch: number): Threa
     heapBytes: new Float64Array(memory.heapBytes),
     clusters: createClusterSummaries(memory.clusters, topology),
     sectors: createSectorSummaries(memory.sectors, topology),
-    waits: new WaitGraph(memory.waits, waitGraphSize(topology, plan.threads), thread),
+    waits: new WaitGraph(
+      memory.waits,
+      waitGraphSize(memory.waits, topology.rows, plan.threads),
+      thread,
+    ),
     shapes: new ShapeTable(memory.shapes, thread),
     placement: new Uint8Array(memory.placement),
     gates: new WaveGates(memory.gates, topology.sectors),

@@ -54,6 +54,15 @@ export function waitGraphBytes(size: WaitGraphSize): number {
   return 4 * (size.rows + EDGE_WORDS * size.threads * size.edgesPerThread + 1);
 }
 
+/** The size of the wait graph in a buffer of {@link waitGraphBytes}. */
+export function waitGraphSize(
+  { byteLength }: ArrayBufferLike,
+  rows: number,
+  threads: number,
+): WaitGraphSize {
+  return { rows, threads, edgesPerThread: (byteLength / 4 - rows - 1) / (EDGE_WORDS * threads) };
+}
+
 /** One thread's view of the edges. `WaitGraph` adds the search for cycles. */
 export abstract class WaitEdges {
   protected readonly rows: number;

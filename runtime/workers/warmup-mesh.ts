@@ -1,6 +1,6 @@
 import { journalBytes, journalRing } from "../../actors/thread/journal-memory.ts";
 import type { MainSink } from "../../actors/thread/main-sink.ts";
-import { type MeshPlan, viewMemory } from "../../actors/thread/memory.ts";
+import { createWaits, type MeshPlan, viewMemory } from "../../actors/thread/memory.ts";
 import { nameTableBytes } from "../../actors/thread/name-table.ts";
 import type { TimerId, TimerTarget, TimerWheel } from "../../actors/thread/timer-wheel.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
@@ -30,6 +30,8 @@ const SPAWNS = 100;
 /** Times that each cluster's summary is refreshed per takeover. */
 const FOLDS = 3;
 const CUSTODY_BYTES = 4 * 1024 * 1024;
+/** Few, because each takeover allocates tables for that many asks. */
+const WATCHED_ASKS = 2_048;
 
 /** The usual lead time of an operation, virtual ms. */
 export const ARRIVAL_MS = 200;
@@ -123,7 +125,9 @@ export class WarmUpMesh {
     this.topology = createTopology(topology);
     this.table = new SharedArrayBuffer(isNamed ? nameTableBytes(this.topology) : 0);
     const named = isNamed && { moduleMemory: [this.table] };
-    const plan = { ...barePlan(topology, WORKERS, CUSTODY_BYTES), cores: WORKERS, ...named };
+    const bare = barePlan(topology, WORKERS, CUSTODY_BYTES);
+    const memory = { ...bare.memory, waits: createWaits(this.topology, WORKERS + 1, WATCHED_ASKS) };
+    const plan = { ...bare, memory, cores: WORKERS, ...named };
     this.#plan = laidOutLike(like, journal ? { ...plan, journal } : plan);
     this.#journalRings = journal ? [journalRing(journal, 0), journalRing(journal, 1)] : [];
     const onReport: MainSink["onReport"] = (ring, word) => this.#gathers.onReport(ring, word);
