@@ -9,6 +9,7 @@ import { testWith } from "../support/programs.ts";
 
 /** More than one part of a handoff. */
 const EVENTS = 300;
+const FIRST_AGENTS = [1, 2, 3, 4].map((site) => `site-${site}/counter-1`);
 
 async function fleet() {
   const postgres = await PostgresServer.start({ durable: false });
@@ -46,7 +47,11 @@ async function fleet() {
     webhook.isDown = false;
     const isEmpty = (mesh) => mesh.status("node").events === undefined;
     const count = () => [...webhook.taken.values()].flat().length;
-    await until("all events", () => count() >= 8 * rounds * EVENTS && meshes.every(isEmpty), 120_000);
+    await until(
+      "all events",
+      () => count() >= 8 * rounds * EVENTS && meshes.every(isEmpty),
+      120_000,
+    );
     const numbers = Array.from({ length: rounds * EVENTS }, (_, i) => i + 1);
     expect([...webhook.taken.values()]).toEqual(Array(8).fill(numbers));
   }
@@ -54,8 +59,7 @@ async function fleet() {
   return { postgres, start, emit, expectAll };
 }
 
-const runsSome = (mesh, name) =>
-  mesh.select("counter").some((agent) => mesh.nodes.hostOf(agent) === name);
+const runsSome = (mesh, name) => FIRST_AGENTS.some((agent) => mesh.nodes.hostOf(agent) === name);
 
 testWith("postgresql")(
   "through a rolling restart, each event arrives once and in order",
@@ -63,7 +67,11 @@ testWith("postgresql")(
     const { start, emit, expectAll } = await fleet();
     const dataDir = temporaryDirectory();
     const [one, two] = await Promise.all([start("one", { dataDir }), start("two")]);
-    await until("a share for each node", () => runsSome(two, "one") && runsSome(two, "two"), 60_000);
+    await until(
+      "a share for each node",
+      () => runsSome(two, "one") && runsSome(two, "two"),
+      60_000,
+    );
     await emit(one);
     await one.stop({ deadlineMs: 60_000 });
     await emit(two);
@@ -82,10 +90,14 @@ testWith("postgresql")(
     const cable = await Cable.to(postgres.port);
     onTestFinished(() => cable.close());
     const [one, two] = await Promise.all([start("one"), start("two", { port: cable.port })]);
-    await until("a share for each node", () => runsSome(one, "one") && runsSome(one, "two"), 60_000);
+    await until(
+      "a share for each node",
+      () => runsSome(one, "one") && runsSome(one, "two"),
+      60_000,
+    );
     await emit(one);
     cable.cut();
-    const runsAll = () => one.select("counter").every((agent) => one.nodes.hostOf(agent) === "one");
+    const runsAll = () => FIRST_AGENTS.every((agent) => one.nodes.hostOf(agent) === "one");
     await until("the takeover", runsAll, 60_000);
     await emit(one);
     cable.reconnect();

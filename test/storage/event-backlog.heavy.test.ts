@@ -58,7 +58,7 @@ test("a full backlog refuses the turns of its agents only, and loses nothing", a
   for (let i = 0; i < 1000 && refusal === undefined; i++)
     await mesh.ask(ONE, { count: 20, padding: 50_000 }, LONG).catch((error) => (refusal = error));
   expect(refusal).toMatchObject({ code: "MESH_TURN_LIMIT" });
-  expect(mesh.status()).toMatchObject({ restarts: 0, events: { isFull: true } });
+  expect(mesh.status()).toMatchObject({ restarts: { agents: 0 }, events: { isFull: true } });
   expect((await mesh.ask(TWO, { count: 1 }, LONG)).value).toBe(1);
   const { value: accepted } = await mesh.ask(ONE, {}, LONG);
   isDown = false;
@@ -72,7 +72,7 @@ test("while their dead letters are full, refused events stay in the backlog", as
   mesh.on("emit", () => Promise.reject(refuse("INVALID")));
   for (let i = 0; i < 70; i++) await mesh.ask(ONE, { count: 20, padding: 50_000 }, LONG);
   await until("the limit", () => mesh.status().events?.error?.includes("full"), 120_000);
-  const letters = () => mesh.deadLetters.list({ limit: 1000 });
+  const letters = () => mesh.deadLetters.list({ limit: 10_000 });
   const { length } = letters();
   expect(letters().at(-1).message.value[0]).toBe(1);
   expect(length + mesh.status().events.waiting).toBe(1400);
