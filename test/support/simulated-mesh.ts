@@ -9,6 +9,7 @@ import {
   type TopologyOptions,
 } from "../../coordination/topology/topology.ts";
 import { NodeEndpoint } from "../../network/nodes/gateway/node-endpoint.ts";
+import { microtasksDone } from "../../platform/scheduler.ts";
 import { EventTrace } from "../../testing/simulator/event-trace.ts";
 import type { JournalDisk } from "../../testing/simulator/journal-disk.ts";
 import { Oracle } from "../../testing/simulator/oracle.ts";
@@ -18,8 +19,6 @@ import { SimulatedJournal } from "../../testing/simulator/simulated-journal.ts";
 import { planOf, SILENT } from "../../testing/simulator/simulation.ts";
 import { VirtualTime } from "../../testing/simulator/virtual-time.ts";
 
-/** Microtask turns after each step. */
-const SETTLE_TURNS = 8;
 const TICK_MS = 1_000;
 
 /** The state shared by meshes that run in one virtual time. */
@@ -140,7 +139,8 @@ export async function passUntil(
       if (threads.step() !== "none") stepped++;
       if (journal?.step() === true) stepped++;
     }
-    for (let i = 0; i < SETTLE_TURNS; i++) await undefined;
+    // A simulated worker has no `afterMicrotasks`, so it takes a turn that is still open at its next cycle for one that waits.
+    await microtasksDone();
     if (stepped > 0 || happened > 0) continue;
     if (isDone()) return;
     const nextMs = Math.min(...meshes().map(({ threads }) => threads.nextMs));
