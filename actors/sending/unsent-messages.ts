@@ -140,7 +140,12 @@ export class UnsentMessages implements TimerTarget {
     entry.turn = header.kind === FrameKind.TELL ? turn : undefined;
     if (overflow === "dropped") entry.barred = code;
     const target = overflow === "dropped" ? undefined : header.target;
-    const release = (areDropped: boolean): void => this.#sendStaged(entry, cell, areDropped);
+    const isBehind = cell.hasStagedTells && this.#thread.plan.hasNodes === true;
+    const release = (areDropped: boolean): void => {
+      // A plain tell gets its time only when it leaves, and a sector's move sorts by these times.
+      if (isBehind) entry.header.createdMs = this.#thread.refreshClock();
+      this.#sendStaged(entry, cell, areDropped);
+    };
     this.stageSend(cell, { target, release }, length);
     if (header.kind === FrameKind.ASK) this.#waitingAsks.set(header.sequence, entry);
     return overflow === "dropped" ? DROPPED : this.#prepared.paced(receipt ?? ACCEPTED, cell);

@@ -1,7 +1,9 @@
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
-import { FrameKind } from "../../../mailbox/frame.ts";
+import { FrameFlag, FrameKind } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
+import { firstNameAt } from "../../../mailbox/origin-id.ts";
 import { MessageBlock } from "../transport/message-block.ts";
+import type { WaitingMessage } from "./send-order.ts";
 
 /** A message from `node`, whose clock is `offsetMs` ahead, in the frame at `word`. */
 export interface EarlyMessage {
@@ -9,12 +11,6 @@ export interface EarlyMessage {
   readonly block: MessageBlock;
   readonly word: number;
   readonly offsetMs: number;
-}
-
-/** A message that has waited for its sector to start. `createdMs` is by this node's clock. */
-export interface WaitingMessage {
-  readonly createdMs: number;
-  deliver(): void;
 }
 
 interface SectorMessages {
@@ -84,6 +80,9 @@ export class EarlyMessages {
     this.#sectors.delete(sector);
     return found.messages.map((message) => ({
       createdMs: createdMsOf(message),
+      target: Frame.target(message.block.words, message.word),
+      isDurable: Frame.has(message.block.words, message.word, FrameFlag.DURABLE),
+      originId: () => firstNameAt(message.block, message.word),
       deliver: () => deliver(message),
     }));
   }

@@ -8,6 +8,7 @@ import { FrameFlag, FrameKind } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import { emptyHeader, type Header } from "../../../mailbox/header.ts";
 import { SLOT_FRAME } from "../../../mailbox/layout.ts";
+import type { OriginId } from "../../../mailbox/origin-id.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
 import { broughtSendsAt, MAX_SENDS } from "../../../mailbox/sent-digests.ts";
 import { AcceptedMessages } from "../../../storage/journal/accepted-messages.ts";
@@ -16,6 +17,7 @@ import { NameMap } from "../../../storage/journal/name-map.ts";
 import type { UnfinishedMessage } from "../../../storage/journal/orphaned-journal.ts";
 import type { MessageBlock } from "../transport/message-block.ts";
 import type { LaneQueue } from "./lane-queue.ts";
+import type { WaitingMessage } from "./send-order.ts";
 
 /** How long an embargoed message is remembered, ms. That is far longer than any embargo. */
 const EMBARGOED_MS = 60_000;
@@ -211,10 +213,21 @@ export class InboundDurable {
     return this.written();
   }
 
+  /** An open message of a lost node, which is adopted when it is delivered. */
+  waitingOf(message: UnfinishedMessage, offsetMs: number): WaitingMessage {
+    return {
+      createdMs: message.createdMs - offsetMs,
+      target: message.target,
+      isDurable: true,
+      originId: () => originIdOf(message),
+      deliver: () => this.adopt(message, offsetMs),
+    };
+  }
+
   /** Takes over an open message of a lost node, whose clock was `offsetMs` ahead. */
   adopt(message: UnfinishedMessage, offsetMs: number): void {
     const { target, sender, priority, createdMs, leftMs, value, origin, sequence } = message;
-    const name = message.firstName ?? [sender, sequence, createdMs];
+    const name = originIdOf(message);
     const sent = message.sent.slice(0, MAX_SENDS);
     this.#place([origin as number, sequence], target, sent, undefined, (header) => {
       const length = this.#frames.encode(header, value);
@@ -275,6 +288,10 @@ export class InboundDurable {
       return true;
     });
   }
+}
+
+function originIdOf({ firstName, sender, sequence, createdMs }: CutMessage): OriginId {
+  return firstName ?? [sender, sequence, createdMs];
 }
 
 /** The name that identifies the message at `word` in every journal; null if it is not durable. */

@@ -11,11 +11,12 @@ import * as Frame from "../../../mailbox/frame-fields.ts";
 import { emptyHeader, type Header } from "../../../mailbox/header.ts";
 import { MessageBlock } from "../transport/message-block.ts";
 import { nameOf } from "../transport/node-message.ts";
-import { EarlyMessages, type WaitingMessage } from "./early-messages.ts";
+import { EarlyMessages } from "./early-messages.ts";
 import { durableNameAt, type InboundDurable } from "./inbound-durable.ts";
 import type { LaneQueue } from "./lane-queue.ts";
 import type { PendingAcks } from "./pending-acks.ts";
 import type { SectorMap } from "./sector-map.ts";
+import type { WaitingMessage } from "./send-order.ts";
 import { SlewedOffset } from "./slewed-offset.ts";
 
 interface ArrivalPorts {

@@ -22,6 +22,7 @@ import {
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import { isOfMain } from "../../../mailbox/journal-entry.ts";
 import { Count, SLOT_FRAME } from "../../../mailbox/layout.ts";
+import { firstNameAt } from "../../../mailbox/origin-id.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
 import { broughtSendsAt } from "../../../mailbox/sent-digests.ts";
 import { outboundTierOf } from "../../../named/admission/call-tiers.ts";
@@ -34,7 +35,6 @@ import { MessageBlock } from "../transport/message-block.ts";
 import { NodeKind, type NodeMessage, nameOf, sizeOf } from "../transport/node-message.ts";
 import { AwaitingJournal } from "./awaiting-journal.ts";
 import { DeliveryWaits } from "./delivery-waits.ts";
-import type { WaitingMessage } from "./early-messages.ts";
 import { type Held, nothingHeld } from "./held-message.ts";
 import { type DurableName, durableNameAt, InboundDurable } from "./inbound-durable.ts";
 import { InboundMessages } from "./inbound-messages.ts";
@@ -47,6 +47,7 @@ import { PendingAcks } from "./pending-acks.ts";
 import { RemoteReplies, type RemoteRepliesParts } from "./remote-replies.ts";
 import type { RemoteRows } from "./remote-rows.ts";
 import type { SectorMap } from "./sector-map.ts";
+import { restoreSendOrder, type WaitingMessage } from "./send-order.ts";
 import { SpilledCalls } from "./spilled-calls.ts";
 
 /** Maximum id ranges in one DONE message. */
@@ -371,10 +372,16 @@ export class NodeGateway implements Gateway {
   /**
    * Reroutes the unfinished messages of a sector that has moved, oldest first. A durable message or a call that
    * another node has or is about to get waits for that node's report, because it may have been handled there.
-   * `recovered` are further messages for the sector, from the journals of lost nodes.
+   * `recovered` are further messages for the sector, from the journals of lost nodes, and `open` those that its last node
+   * had accepted.
    */
-  moved(sector: number, recovered: readonly WaitingMessage[] = []): void {
-    const { words, doubles } = this.#thread.view.custody;
+  moved(
+    sector: number,
+    recovered: readonly WaitingMessage[] = [],
+    open: readonly WaitingMessage[] = [],
+  ): void {
+    const { custody, topology } = this.#thread.view;
+    const { words, doubles } = custody;
     const waiting = [...recovered, ...this.inbound.takeEarly(sector)];
     for (const held of this.#held.filter((each) => each.sector === sector)) {
       const at = held.slot + SLOT_FRAME;
@@ -387,10 +394,20 @@ export class NodeGateway implements Gateway {
       const { id } = held;
       // An early message may be a copy of this one, and replace it.
       const deliver = (): unknown => this.#held.get(id) === held && this.#route(held);
-      waiting.push({ createdMs: Frame.createdMs(doubles, at), deliver });
+      waiting.push({
+        createdMs: Frame.createdMs(doubles, at),
+        target: Frame.target(words, at),
+        isDurable,
+        originId: () => firstNameAt(custody, at),
+        deliver,
+      });
     }
     // Not in the order of arrival: what was left in the mailboxes reaches main after the messages that came later.
-    for (const { deliver } of waiting.sort((a, b) => a.createdMs - b.createdMs)) deliver();
+    waiting.sort((a, b) => a.createdMs - b.createdMs);
+    // The open messages come before other nodes' copies of them, which do not record what their turns already sent.
+    const all = [...open, ...waiting];
+    restoreSendOrder(topology, all);
+    for (const { deliver } of all) deliver();
     this.deliveries.advance(sector);
   }
 

@@ -185,10 +185,7 @@ export class SectorMigration {
       arrival,
       ...(holdSinceMs && { holdSinceMs }),
     });
-    // Adopt the lost node's open messages first. They are the oldest, and other nodes' copies of them do not record
-    // what their turns already sent.
-    for (const message of past.open) gateway.durable?.adopt(message, past.offsetMs);
-    this.#deliverWaiting(sector, barrier);
+    this.#deliverWaiting(sector, barrier, past);
     // Not awaited: the worker stops waiting by itself if this is stuck or lost.
     this.#reportDelivered(sector, arrival).catch(() => {});
     thread.nudge();
@@ -208,13 +205,13 @@ export class SectorMigration {
     map.setStarting(sector, undefined);
   }
 
-  #deliverWaiting(sector: number, barrier: Tenure["barrier"]): void {
+  #deliverWaiting(sector: number, barrier: Tenure["barrier"], past = NO_PAST): void {
     const { gateway } = this.#ports;
-    const recovered = barrier.takeRecovered().map(({ message, offsetMs }) => ({
-      createdMs: message.createdMs - offsetMs,
-      deliver: () => gateway.durable?.adopt(message, offsetMs),
-    }));
-    gateway.moved(sector, recovered);
+    const { durable } = gateway;
+    const open = durable && past.open.map((message) => durable.waitingOf(message, past.offsetMs));
+    const found = barrier.takeRecovered();
+    const recovered = durable && found.map((one) => durable.waitingOf(one.message, one.offsetMs));
+    gateway.moved(sector, recovered, open);
   }
 
   /** Lets the start hooks of a sector see what has waited for it. See `actors/lifecycle/start-tells.ts`. */

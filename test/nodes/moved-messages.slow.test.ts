@@ -1,0 +1,92 @@
+// Messages that are between three nodes when a worker dies, or a node stops or is lost. In virtual time.
+import { expect, test } from "vitest";
+import { defineAgent } from "../../index.ts";
+import { localServices } from "../../runtime/main/local-services.ts";
+import { JournalDisk } from "../../testing/simulator/journal-disk.ts";
+import { SeededRandom } from "../../testing/simulator/random.ts";
+import { NodeServer } from "../support/node-network.ts";
+import { meshWorld, passUntil } from "../support/simulated-mesh.ts";
+import { SimulatedNode } from "../support/simulated-node.ts";
+
+const TOPOLOGY = { sectors: 3, clustersPerSector: 1, agentsPerCluster: 1 };
+const DURABLE = { durable: true };
+
+/** Three nodes with one stored agent each. `steps` has what an agent does for a message; any other message is noted in `heard`. */
+async function threeNodes(steps = {}) {
+  const world = meshWorld(1, 0);
+  const chance = new SeededRandom(1, "disks");
+  const server = new NodeServer(world.time, new SeededRandom(1, "network"));
+  server.sharedStore = "postgres";
+  const heard = [];
+  let isFirstBlock = true;
+  const behavior = defineAgent({
+    init: () => ({}),
+    snapshot: (state) => state,
+    restore: (state) => state,
+    async receive(_, message, ctx) {
+      if (message in steps) await steps[message](ctx);
+      else if (message !== "block") heard.push(message);
+      // What follows this message waits in the mailbox until the agent has moved.
+      else if (isFirstBlock) {
+        isFirstBlock = false;
+        await ctx.timers.sleep(60_000);
+      }
+    },
+    signal: (_, { type }) => void heard.push(type),
+  });
+  const all = ["a", "b", "c"].map(
+    (name, i) =>
+      new SimulatedNode(world, server, {
+        ...{ name, number: i + 1, leaseMs: 800, expected: 3, workers: 1, behavior },
+        ...{ topology: TOPOLOGY, checkpointMs: 100, disk: new JournalDisk(() => chance.next()) },
+      }),
+  );
+  async function pass(ms: number): Promise<void> {
+    const meshes = () => all.filter((node) => node.isAlive).map(({ mesh }) => mesh);
+    await passUntil(world, meshes, world.time.currentMs + ms, () => false);
+    expect(world.oracle.violation).toBeUndefined();
+  }
+  for (const node of all) void node.join();
+  await pass(4000);
+  /** By agent. */
+  const hosts = [0, 1, 2].map((sector) => all.find((node) => node.runs(sector)));
+  return { hosts, heard, pass };
+}
+
+const servicesOf = (node) => localServices(node.mesh.mainServices);
+const tell = (node, ...args) => void servicesOf(node).actors.tell(...args);
+const stop = (node) => void node.stop().then(() => node.mesh.threads.halt());
+function kill(node): void {
+  node.die();
+  node.mesh.threads.halt();
+}
+
+for (const [fault, end] of Object.entries({ "is lost": kill, stops: stop })) {
+  test(`the app's plain and durable tells stay in order when their agent's node ${fault}`, async () => {
+    const { hosts, heard, pass } = await threeNodes();
+    tell(hosts[1], 0, "block");
+    for (const n of [1, 2, 3, 4, 5]) tell(hosts[1], 0, n, n % 2 === 0 ? DURABLE : undefined);
+    await pass(300);
+    end(hosts[0]);
+    await pass(4000);
+    expect(heard).toEqual([1, 2, 3, 4, 5]);
+  });
+
+  test(`an agent's tells and asks stay in order when their agent's node ${fault}`, async () => {
+    const { hosts, heard, pass } = await threeNodes({
+      async send(ctx) {
+        ctx.tell(0, 1);
+        ctx.tell(0, 2, DURABLE);
+        ctx.tell(0, 3);
+        await ctx.ask(0, 4, { timeoutMs: 10_000 });
+      },
+    });
+    tell(hosts[1], 0, "block");
+    await pass(100);
+    tell(hosts[1], 1, "send");
+    await pass(300);
+    end(hosts[0]);
+    await pass(4000);
+    expect(heard).toEqual([1, 2, 3, 4]);
+  });
+}
