@@ -1,5 +1,5 @@
 // Messages that are between three nodes when a worker dies, or a node stops or is lost. In virtual time.
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { defineAgent } from "../../index.ts";
 import { localServices } from "../../runtime/main/local-services.ts";
 import { JournalDisk } from "../../testing/simulator/journal-disk.ts";
@@ -90,3 +90,22 @@ for (const [fault, end] of Object.entries({ "is lost": kill, stops: stop })) {
     expect(heard).toEqual([1, 2, 3, 4]);
   });
 }
+
+test("no node keeps a control request that a worker has read just before its death", async () => {
+  const { hosts, heard, pass } = await threeNodes({
+    watch: (ctx) => ctx.watch(0),
+    end: (ctx) => ctx.stop(),
+  });
+  const { threads, mainServices } = hosts[0].mesh;
+  vi.spyOn(threads.dispatcherOf(1).deathWatch, "onRequest").mockImplementation(() =>
+    threads.arm(1, "commit-begun", 50, true),
+  );
+  tell(hosts[1], 1, "watch");
+  await pass(3000);
+  expect(threads.restartsOf(1)).toBe(1);
+  expect(hosts[1].member.status().held).toBe(0);
+  expect(mainServices.nodes.gateway.unfinishedInbound).toBe(0);
+  tell(hosts[0], 0, "end");
+  await pass(500);
+  expect(heard).toEqual(["terminated"]);
+});

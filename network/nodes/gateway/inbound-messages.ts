@@ -41,6 +41,8 @@ interface ArrivalPorts {
 const MAX_SOURCES = 1024;
 /** Maximum blocks pooled for reuse when messages have to wait for capacity. */
 const SPARE_BLOCKS = 8;
+/** Time for a worker's successor to answer the control requests that were still on its lane, ms. */
+const SUCCESSOR_MS = 1_000;
 
 /** Consecutive messages in a block that wait for capacity: from `word` up to `behind` or the end of the block. */
 interface WaitingRun {
@@ -82,6 +84,22 @@ export class InboundMessages {
   /** The inverse of {@link nodeAt}; 0 for a node that has sent nothing. */
   placeOf(node: string): number {
     return [...this.#places].findLast(([key]) => nameOf(key) === node)?.[1] ?? 0;
+  }
+
+  /**
+   * Call when a worker has been replaced. Control requests are not in custody, so those that the dead worker had read get no
+   * answer. They are reported as finished, or both nodes would keep them for ever, and neither could stop gracefully.
+   */
+  onWorkerBack(worker: number): void {
+    const { owed, thread } = this.#ports;
+    const open = owed.numbersWhere(
+      (each) => each.kind === FrameKind.CONTROL && each.thread === worker,
+    );
+    if (open.length === 0) return;
+    const onTimer = (): void => {
+      for (const number of open) owed.finish(number);
+    };
+    thread.wheel.schedule(thread.refreshClock() + SUCCESSOR_MS, { onTimer }, 0);
   }
 
   /** Accepts a block of messages. `offsetMs` is the sender's clock minus ours. */
@@ -220,14 +238,14 @@ export class InboundMessages {
   }
 
   #place(node: string, block: MessageBlock, word: number, offsetMs: number): boolean {
-    const { owed } = this.#ports;
+    const { owed, thread } = this.#ports;
     const isTell = this.#read(block, word, offsetMs);
     block.frame = word;
     const length = Frame.length(block.words, word) - FRAME_BYTES;
     if (!this.#frames.place(this.#header, length, block)) return false;
-    const { kind, flags } = this.#header;
+    const { kind, flags, target } = this.#header;
     const isOfTurn = kind === FrameKind.ASK && (flags & FrameFlag.PROBE) === 0;
-    owed.add(node, block.idAt(word), !isTell, isOfTurn);
+    owed.add(node, block.idAt(word), !isTell, isOfTurn, kind, thread.view.placement[target]);
     if (kind === FrameKind.TELL || kind === FrameKind.ASK)
       this.#trace(node, Frame.sequence(block.doubles, word));
     return true;

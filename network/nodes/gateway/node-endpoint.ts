@@ -154,7 +154,7 @@ export class NodeEndpoint {
     this.gateway = gateway;
     const send = (node: string, message: NodeMessage): void => gateway.send(node, message);
     this.rpc = new NodeRpc({ later: ports.later, send });
-    this.watches = new WatchRenewals(thread, ports.outbox, this.rpc);
+    this.watches = new WatchRenewals(thread, ports.outbox, this.rpc, gateway.inbound);
     this.barriers = moveBarriers(this.rpc, gateway, map, ports.later, thread);
     this.sendRaisedTiers = remoteTiers({ ...ports, view, rpc: this.rpc, gateway, map });
     this.operations = new RelayedOperations(thread, gathers, gateway, map, this.rpc, {

@@ -10,6 +10,10 @@ export interface Owed {
   readonly isAsk: boolean;
   /** The agent's own code answers it, so the reply may show its state. */
   readonly isOfTurn: boolean;
+  /** The kind of its frame; 0 for a durable message, which is finished once the journal has it. */
+  readonly kind: number;
+  /** The thread that it was passed to. */
+  readonly thread: number;
 }
 
 type Entry = { -readonly [Key in keyof Owed]: Owed[Key] };
@@ -23,6 +27,8 @@ export class PendingAcks {
     id: 0,
     isAsk: false,
     isOfTurn: false,
+    kind: 0,
+    thread: 0,
   }));
   /** By node: the first and last id of each range of finished messages. */
   readonly #finished = new Map<string, number[]>();
@@ -42,20 +48,27 @@ export class PendingAcks {
   }
 
   /** Registers a message and returns its local number. */
-  add(node: string, id: number, isAsk: boolean, isOfTurn = false): number {
+  add(node: string, id: number, isAsk: boolean, isOfTurn = false, kind = 0, thread = 0): number {
     const number = this.next;
     const entry = this.#entries.add();
     entry.node = node;
     entry.id = id;
     entry.isAsk = isAsk;
     entry.isOfTurn = isOfTurn;
+    entry.kind = kind;
+    entry.thread = thread;
     return number;
   }
 
   /** The local numbers of the messages that a node knows by these ids. */
   numbersOf(node: string, ids: readonly number[]): number[] {
+    return this.numbersWhere((owed) => owed.node === node && ids.includes(owed.id));
+  }
+
+  /** The local numbers of the unfinished messages that match. */
+  numbersWhere(matches: (owed: Owed) => boolean): number[] {
     return [...this.#entries].flatMap(([number, owed]) =>
-      owed.node === node && ids.includes(owed.id) ? [GATEWAY_IDS + number] : [],
+      matches(owed) ? [GATEWAY_IDS + number] : [],
     );
   }
 

@@ -1,6 +1,7 @@
 import type { Outbox } from "../../../actors/sending/outbox.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import type { NodeRpc } from "../transport/node-rpc.ts";
+import type { InboundMessages } from "./inbound-messages.ts";
 
 const RENEW = "watches.renew";
 
@@ -14,8 +15,10 @@ export class WatchRenewals {
   readonly #thread: ThreadContext;
   readonly #outbox: Outbox;
   readonly #rpc: NodeRpc;
+  readonly #inbound: InboundMessages;
 
-  constructor(thread: ThreadContext, outbox: Outbox, rpc: NodeRpc) {
+  constructor(thread: ThreadContext, outbox: Outbox, rpc: NodeRpc, inbound: InboundMessages) {
+    this.#inbound = inbound;
     this.#thread = thread;
     this.#outbox = outbox;
     this.#rpc = rpc;
@@ -41,6 +44,7 @@ export class WatchRenewals {
 
   /** Call when a worker has been replaced. The worker supervisor tells this node's other workers. */
   onWorkerBack(thread: number): void {
+    this.#inbound.onWorkerBack(thread);
     const { placement, topology } = this.#thread.view;
     const all = Array.from({ length: topology.sectors }, (_, sector) => sector);
     this.#renewElsewhere(
