@@ -60,6 +60,16 @@ export class NodeDeparture {
     leases.drain();
     poll();
     await this.#untilHandedOver(endMs);
+    if (this.#expectsHandover) await this.#giveTellsAway();
+  }
+
+  /** A tell that this node still holds would be lost with it, unless its agent stays where it has been sent. */
+  async #giveTellsAway(): Promise<void> {
+    const { endpoint, leases, peers, liveNodes, ownKey } = this.#ports;
+    const staying = leases.nodes.filter(({ state }) => state === "alive").map(({ name }) => name);
+    const successor = peers.all.find(({ name }) => staying.includes(name));
+    if (successor !== undefined)
+      await endpoint.barriers.giveTellsAway(ownKey(), liveNodes.keys, successor.key);
   }
 
   async #untilHandedOver(endMs: number): Promise<void> {

@@ -91,6 +91,21 @@ for (const [fault, end] of Object.entries({ "is lost": kill, stops: stop })) {
   });
 }
 
+// A stop's deadline is 600 ms, and a move takes about 200 ms, so the deadline falls into each phase of the move.
+test.each([400, 440, 480, 520, 560, 600, 640])(
+  "a tell outlasts its node's stop, if its agent begins to move %i ms into that stop",
+  async (afterMs) => {
+    const { hosts, heard, pass } = await threeNodes();
+    for (const message of ["block", 1, 2]) tell(hosts[1], 0, message);
+    await pass(100);
+    stop(hosts[1]);
+    await pass(afterMs);
+    stop(hosts[0]);
+    await pass(4000);
+    expect(heard).toEqual([1, 2]);
+  },
+);
+
 test("no node keeps a control request that a worker has read just before its death", async () => {
   const { hosts, heard, pass } = await threeNodes({
     watch: (ctx) => ctx.watch(0),

@@ -101,6 +101,13 @@ export class EarlyMessages {
     });
   }
 
+  /** Removes the messages that match, and returns them in each sector's order. */
+  takeWhere(matches: (message: EarlyMessage) => boolean): EarlyMessage[] {
+    const taken = [...this.#sectors.values()].flatMap(({ messages }) => messages.filter(matches));
+    this.#drop(matches);
+    return taken;
+  }
+
   #drop(matches: (message: EarlyMessage) => boolean): void {
     for (const sector of this.#sectors.values()) {
       const kept = sector.messages.filter((message) => !matches(message));

@@ -1,3 +1,4 @@
+import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../../mailbox/frame.ts";
 import type { DurableName } from "./inbound-durable.ts";
 
 /** A message for a remote agent. It stays in main's custody until that node reports it finished. */
@@ -27,6 +28,11 @@ export interface Held {
   sentTier: number;
   /** `node` has returned the message undelivered, and the message waits to be sent again. */
   isReturned: boolean;
+}
+
+/** Whether a frame of this type is a tell that no journal has, so that it ends with the last node that holds it. */
+export function isTransientTell(type: number): boolean {
+  return frameKind(type) === FrameKind.TELL && (frameFlags(type) & FrameFlag.DURABLE) === 0;
 }
 
 /** An entry to fill in. */

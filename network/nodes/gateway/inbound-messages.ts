@@ -9,9 +9,10 @@ import { sectorOf } from "../../../coordination/topology/topology.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import { emptyHeader, type Header } from "../../../mailbox/header.ts";
-import { MessageBlock } from "../transport/message-block.ts";
+import { ANY_EPOCH, MessageBlock } from "../transport/message-block.ts";
 import { nameOf } from "../transport/node-message.ts";
-import { EarlyMessages } from "./early-messages.ts";
+import { type EarlyMessage, EarlyMessages } from "./early-messages.ts";
+import { isTransientTell } from "./held-message.ts";
 import { durableNameAt, type InboundDurable } from "./inbound-durable.ts";
 import type { LaneQueue } from "./lane-queue.ts";
 import type { PendingAcks } from "./pending-acks.ts";
@@ -102,6 +103,20 @@ export class InboundMessages {
     thread.wheel.schedule(thread.refreshClock() + SUCCESSOR_MS, { onTimer }, 0);
   }
 
+  /**
+   * Takes charge of the tells from a node that is about to leave, by reporting them as finished. If their agents move, they
+   * then follow from here instead of going back to that node.
+   */
+  adoptTells(node: string): void {
+    const { owed } = this.#ports;
+    const isTell = ({ node: from, block, word }: EarlyMessage): boolean =>
+      from === node && isTransientTell(Frame.type(block.words, word));
+    for (const { block, word, offsetMs } of this.early.takeWhere(isTell))
+      this.#placeInOrder(node, block, word, offsetMs);
+    const tells = owed.numbersWhere((each) => each.node === node && each.kind === FrameKind.TELL);
+    for (const number of tells) owed.finish(number);
+  }
+
   /** Accepts a block of messages. `offsetMs` is the sender's clock minus ours. */
   take(node: string, messages: Uint8Array, offsetMs: number): void {
     const { thread, lanes } = this.#ports;
@@ -131,7 +146,7 @@ export class InboundMessages {
   }
 
   #take(node: string, block: MessageBlock, word: number, measuredOffsetMs: number): void {
-    const { thread, map, lanes, durable, back } = this.#ports;
+    const { thread, map, durable, back } = this.#ports;
     if (Frame.payload(block.words, word) > thread.plan.maxPayloadBytes) {
       this.#takeLong(node, block, word, measuredOffsetMs);
       return;
@@ -139,8 +154,10 @@ export class InboundMessages {
     const sector = sectorOf(thread.view.topology, Frame.target(block.words, word));
     const offsetMs = this.early.offsetFor(sector, node, measuredOffsetMs);
     // A higher epoch means that the sector has moved, and this node has not heard yet.
+    const epoch = block.epochAt(word);
     const isOurs =
-      sector >= 0 && map.isHere(sector) && block.epochAt(word) <= map.hostOf(sector).epoch;
+      sector >= 0 &&
+      (epoch === ANY_EPOCH || (map.isHere(sector) && epoch <= map.hostOf(sector).epoch));
     if (!isOurs && this.#isEarly(sector, block, word)) {
       this.early.add(sector, { node, block, word, offsetMs });
       return;
@@ -150,7 +167,11 @@ export class InboundMessages {
     if (!isOurs || (name !== null && durable?.isFailing === true)) back(node, id);
     else if (name !== null && durable !== undefined)
       this.#acceptDurable(durable, node, block, word, offsetMs);
-    else if (!lanes.isEmpty || !this.#place(node, block, word, offsetMs))
+    else this.#placeInOrder(node, block, word, offsetMs);
+  }
+
+  #placeInOrder(node: string, block: MessageBlock, word: number, offsetMs: number): void {
+    if (!this.#ports.lanes.isEmpty || !this.#place(node, block, word, offsetMs))
       this.#placeLater(node, block, word, offsetMs);
   }
 

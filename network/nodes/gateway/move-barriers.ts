@@ -10,6 +10,9 @@ import type { SectorMap } from "./sector-map.ts";
 
 const SEND_WAITING = "sector.sendWaiting";
 const RELEASE_NODE = "node.release";
+const ADOPT_TELLS = "node.adoptTells";
+/** The longest time for which a leaving node tries to give its tells away, ms. */
+const GIVE_AWAY_MS = 1_000;
 /** The longest wait for another node's answer, unless the order of named agents' calls depends on it, ms. */
 const MAX_BARRIER_MS = 2_000;
 /** Otherwise, the time after which a request is repeated, ms. On a slow link, the answer waits behind the backlog. */
@@ -26,6 +29,11 @@ export interface MoveBarriers {
    * `limitMs`. They would otherwise fail those calls as uncertain when it leaves. Never rejects.
    */
   beforeLeaving(key: string, nodes: readonly string[], limitMs: number): Promise<unknown>;
+  /**
+   * Call when the node `key` can wait no longer for its tells to be handled. Resolves when `nodes` have taken charge of them, or
+   * after a second. `successor` takes those whose sector has no host. Never rejects.
+   */
+  giveTellsAway(key: string, nodes: readonly string[], successor: string): Promise<void>;
 }
 
 /** Answers the requests of other nodes, and returns the functions that make this node's. */
@@ -69,6 +77,7 @@ export function moveBarriers(
   };
   rpc.handlers[RELEASE_NODE] = (key: string): Promise<void> =>
     waitUntil(() => !map.isHost(key) && !gateway.awaits(key));
+  rpc.handlers[ADOPT_TELLS] = (key: string): void => gateway.inbound.adoptTells(key);
 
   return {
     beforeArrival(sector, epoch, sources) {
@@ -86,5 +95,15 @@ export function moveBarriers(
       Promise.allSettled(
         nodes.map((node) => rpc.ask(node, RELEASE_NODE, [key], Math.min(limitMs, MAX_BARRIER_MS))),
       ),
+    async giveTellsAway(key, nodes, successor) {
+      const hasTells = gateway.giveTellsAway(successor);
+      const { clock } = thread.ports;
+      const endMs = clock.nowMs() + GIVE_AWAY_MS;
+      // Each request covers only the tells that have arrived before it.
+      while (hasTells() && clock.nowMs() < endMs) {
+        for (const node of nodes) rpc.ask(node, ADOPT_TELLS, [key], GIVE_AWAY_MS).catch(() => {});
+        await pauseOn(later, CHECK_MS);
+      }
+    },
   };
 }

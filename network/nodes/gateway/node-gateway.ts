@@ -31,11 +31,11 @@ import { isWakeMessage } from "../../../named/schedules/wake-message.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import { NameMap } from "../../../storage/journal/name-map.ts";
 import type { UnfinishedMessage } from "../../../storage/journal/orphaned-journal.ts";
-import { MessageBlock } from "../transport/message-block.ts";
+import { ANY_EPOCH, MessageBlock } from "../transport/message-block.ts";
 import { NodeKind, type NodeMessage, nameOf, sizeOf } from "../transport/node-message.ts";
 import { AwaitingJournal } from "./awaiting-journal.ts";
 import { DeliveryWaits } from "./delivery-waits.ts";
-import { type Held, nothingHeld } from "./held-message.ts";
+import { type Held, isTransientTell, nothingHeld } from "./held-message.ts";
 import { type DurableName, durableNameAt, InboundDurable } from "./inbound-durable.ts";
 import { InboundMessages } from "./inbound-messages.ts";
 import { LaneQueue } from "./lane-queue.ts";
@@ -107,6 +107,8 @@ export class NodeGateway implements Gateway {
   readonly #interrupted = new Map<number, { beganMs: number; endedMs: number }>();
   /** Sectors that another node has taken from this one, and that have not started here again. */
   readonly #lostSectors = new Set<number>();
+  /** Set once this node is about to leave: the node that takes the tells for sectors without a host. */
+  #successor: string | undefined;
   readonly #pendingAcks: PendingAcks;
   readonly #spilled: SpilledCalls;
   readonly #lanes: LaneQueue;
@@ -339,7 +341,8 @@ export class NodeGateway implements Gateway {
       this.#lanes.place(() => this.#deliverLocally(id));
       return;
     }
-    const { node } = this.#map.hostOf(held.sector);
+    const node =
+      this.#map.hostOf(held.sector).node ?? (this.#isGivenAway(held) ? this.#successor : undefined);
     held.node = node;
     if (node === undefined) return;
     const { words } = this.#thread.view.custody;
@@ -354,6 +357,24 @@ export class NodeGateway implements Gateway {
     getOrCreate(this.#unsent, node, newQueue).push(held.id);
     held.unsentTo = node;
     this.#ports.wanted(node);
+  }
+
+  /**
+   * From now on, other nodes take the tells that no journal has, whichever node has their sector. `successor` gets those whose
+   * sector has no host. Returns a function that says whether this node still has any of the tells that it has now.
+   */
+  giveTellsAway(successor: string): () => boolean {
+    this.#successor = successor;
+    const endId = this.#held.next + this.departures.length;
+    for (const held of this.#held.filter((each) => each.node === undefined || each.isReturned))
+      if (this.#isGivenAway(held) && !this.#map.isHere(held.sector)) this.#route(held);
+    return () =>
+      this.#held.next < endId ||
+      this.#held.filter((held) => held.id < endId && this.#isGivenAway(held)).length > 0;
+  }
+
+  #isGivenAway({ slot }: Held): boolean {
+    return this.#successor !== undefined && isTransientTell(this.#thread.view.custody.typeOf(slot));
   }
 
   #written(id: number): void {
@@ -390,7 +411,8 @@ export class NodeGateway implements Gateway {
       else if (!held.counted) held.counted = this.#rows.count(held.row, Frame.length(words, at), 1);
       const isDurable = Frame.has(words, at, FrameFlag.DURABLE);
       const isCall = held.isSentCall || this.#isCall(held);
-      if ((isDurable || isCall) && held.node !== undefined && !held.isReturned) continue;
+      const awaitsReport = isDurable || isCall || this.#isGivenAway(held);
+      if (awaitsReport && held.node !== undefined && !held.isReturned) continue;
       const { id } = held;
       // An early message may be a copy of this one, and replace it.
       const deliver = (): unknown => this.#held.get(id) === held && this.#route(held);
@@ -630,8 +652,10 @@ export class NodeGateway implements Gateway {
   }
 
   /** Appends a message to the block. Returns false if it became a dead letter instead. */
-  #write({ id, slot, sector }: Held): boolean {
-    const fault = this.#writeMessage(this.#block, id, slot, this.#map.hostOf(sector).epoch);
+  #write(held: Held): boolean {
+    const { id, slot, sector } = held;
+    const epoch = this.#isGivenAway(held) ? ANY_EPOCH : this.#map.hostOf(sector).epoch;
+    const fault = this.#writeMessage(this.#block, id, slot, epoch);
     if (fault !== undefined) {
       this.#deadLetter(id, slot, fault);
       return false;

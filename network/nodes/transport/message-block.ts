@@ -21,7 +21,7 @@ import { CARRIED } from "./node-message.ts";
  * will receive, after a prefix. In order:
  *
  * - id (f64): the number under which the sender holds the message
- * - epoch (f64): the lease epoch of the target's sector
+ * - epoch (f64): the lease epoch of the target's sector, or `ANY_EPOCH`
  * - header (64 bytes)
  * - payload
  * - sends (8 bytes each): see `mailbox/sent-digests.ts`
@@ -32,6 +32,9 @@ import { CARRIED } from "./node-message.ts";
  * the same shapes as an earlier one omits them, and the hash field of its header holds that payload's word offset. Its
  * length fields still describe the full payload.
  */
+
+/** The epoch of a tell from a node that is about to leave. The receiver takes it, whichever node has its sector. */
+export const ANY_EPOCH = -1;
 
 /** Maximum payloads per block whose shapes other payloads can refer to. */
 const MAX_SHAPES = 16;
