@@ -25,7 +25,7 @@ export type DeadLetterReason =
   | "uncertain"
   /** Its turn threw or was cut short by a restart, a stop or a `kill`. A stored state has none of its changes, unless its `later` has failed. */
   | "failed"
-  /** It waited on a node that was cut off, and its agent's next node has got a later, stored message of its sender. */
+  /** It waited on a node that was cut off, and a later, stored message of its sender, or its sender's `terminated`, did not wait for it. */
   | "overtaken";
 
 export interface DeadLetter {

@@ -124,3 +124,29 @@ test("no node keeps a control request that a worker has read just before its dea
   await pass(500);
   expect(heard).toEqual(["terminated"]);
 });
+
+test("an ended agent's tell that waits on a lost node does not follow terminated", async () => {
+  const { hosts, heard, pass } = await threeNodes({
+    watch: (ctx) => ctx.watch(0),
+    store() {},
+    send: (ctx) => void ctx.tell(1, "last"),
+    end: (ctx) => ctx.stop(),
+  });
+  tell(hosts[1], 1, "watch");
+  // The first turn stores a state, so its tells would be journaled.
+  tell(hosts[0], 0, "store");
+  await pass(300);
+  // Only the third node hears of the end.
+  hosts[1].line.cut();
+  tell(hosts[0], 0, "send");
+  tell(hosts[0], 0, "end");
+  await pass(300);
+  hosts[0].line.cut();
+  hosts[1].line.reconnect();
+  await pass(3000);
+  hosts[0].line.reconnect();
+  await pass(4000);
+  expect(heard).toEqual(["terminated"]);
+  const letters = servicesOf(hosts[0]).deadLetters.list({ limit: 10 });
+  expect(letters).toMatchObject([{ message: "last", reason: "overtaken" }]);
+});

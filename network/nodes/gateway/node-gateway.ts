@@ -10,6 +10,7 @@ import type { CutMessage } from "../../../api/mesh/cut.ts";
 import { isCall } from "../../../api/named/call.ts";
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import { attempt } from "../../../coordination/primitives/values.ts";
+import { staysDown } from "../../../coordination/registry/agent-state.ts";
 import { isNamedRow, kindOf, sectorOf } from "../../../coordination/topology/topology.ts";
 import { Fifo } from "../../../mailbox/fifo.ts";
 import {
@@ -202,6 +203,10 @@ export class NodeGateway implements Gateway {
       this.#end(0, slot);
       return true;
     }
+    if (this.#isOvertakenByEnd(slot)) {
+      this.#deadLetter(0, slot, DeadLetterCode.OVERTAKEN);
+      return true;
+    }
     const name = durableNameAt(view.custody, slot + SLOT_FRAME);
     const isTaken =
       name !== null &&
@@ -265,6 +270,20 @@ export class NodeGateway implements Gateway {
       this.#sharesSendersFate(slot) &&
       this.isLost(this.#thread.view.custody.sourceOf(slot))
     );
+  }
+
+  /**
+   * Whether the message is a tell of a fixed agent that has ended in a lost sector. The sector's next node reports that end to
+   * the watchers, without waiting for the tells that only this node has.
+   */
+  #isOvertakenByEnd(slot: number): boolean {
+    if (this.#lostSectors.size === 0) return false;
+    const { custody, topology, registry } = this.#thread.view;
+    const type = custody.typeOf(slot);
+    if (!isTransientTell(type) || (frameFlags(type) & FrameFlag.NAMED) !== 0) return false;
+    const sender = custody.sourceOf(slot);
+    const isFixed = sender >= 0 && sender < topology.agents && !isNamedRow(topology, sender);
+    return isFixed && this.isLost(sender) && staysDown(registry, sender);
   }
 
   /**
@@ -533,6 +552,7 @@ export class NodeGateway implements Gateway {
   #dropObsolete(): void {
     for (const [id, { slot, isUnwritten }] of [...this.#held])
       if (this.#isObsolete(slot) || (isUnwritten && this.#isVoid(slot))) this.#end(id, slot);
+      else if (this.#isOvertakenByEnd(slot)) this.#deadLetter(id, slot, DeadLetterCode.OVERTAKEN);
   }
 
   /**
