@@ -191,6 +191,11 @@ export function isOccupiedAtStart(topology: Topology, agent: number): boolean {
   return within < topology.startingClusters * topology.agentsPerCluster;
 }
 
+/** Whether a row is for a fixed agent. */
+export function isFixedRow(topology: Topology, row: number): boolean {
+  return row >= 0 && row < topology.agents && !isNamedRow(topology, row);
+}
+
 /** Whether a row is one of those that named agents use in turn. */
 export function isNamedRow(
   { agents, agentsPerSector, named, sectors }: Topology,

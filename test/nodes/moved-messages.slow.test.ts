@@ -125,6 +125,32 @@ test("no node keeps a control request that a worker has read just before its dea
   expect(heard).toEqual(["terminated"]);
 });
 
+test("a cut-off node's plain and durable tells stay in order when it rejoins", async () => {
+  const { hosts, heard, pass } = await threeNodes();
+  hosts[1].line.cut();
+  for (const n of [1, 2, 3, 4, 5]) tell(hosts[1], 0, n, n % 2 === 0 ? DURABLE : undefined);
+  await pass(3000);
+  hosts[1].line.reconnect();
+  await pass(4000);
+  expect(heard).toEqual([1, 2, 3, 4, 5]);
+});
+
+test("a cut-off node's plain tell does not follow the later one that a successor has sent", async () => {
+  const { hosts, heard, pass } = await threeNodes();
+  // The journal's copy gets the durable tell, and the agent's node gets none.
+  hosts[0].line.cut();
+  for (const n of [1, 2, 3]) tell(hosts[1], 0, n, n === 2 ? DURABLE : undefined);
+  await pass(200);
+  hosts[1].line.cut();
+  hosts[0].line.reconnect();
+  await pass(3000);
+  hosts[1].line.reconnect();
+  await pass(4000);
+  expect(heard).toEqual([2, 3]);
+  const letters = servicesOf(hosts[1]).deadLetters.list({ limit: 10 });
+  expect(letters).toMatchObject([{ message: 1, reason: "overtaken" }]);
+});
+
 test("an ended agent's tell that waits on a lost node does not follow terminated", async () => {
   const { hosts, heard, pass } = await threeNodes({
     watch: (ctx) => ctx.watch(0),

@@ -82,6 +82,13 @@ export class AwaitingJournal {
     return true;
   }
 
+  /** Forgets the waiting messages, so that {@link keeps} can take them again in another order. */
+  forgetMessages(): void {
+    this.#awaited = [];
+    this.#next = [];
+    this.#waiting.clear();
+  }
+
   /** Calls `acknowledge` once the server's copy of the journal has everything that is on this node's disk now. */
   whenCopied(acknowledge: () => void): void {
     if (this.#acknowledgements.length === 0 && this.#isCopied()) {

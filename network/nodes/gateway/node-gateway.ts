@@ -11,7 +11,12 @@ import { isCall } from "../../../api/named/call.ts";
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import { attempt } from "../../../coordination/primitives/values.ts";
 import { staysDown } from "../../../coordination/registry/agent-state.ts";
-import { isNamedRow, kindOf, sectorOf } from "../../../coordination/topology/topology.ts";
+import {
+  isFixedRow,
+  isNamedRow,
+  kindOf,
+  sectorOf,
+} from "../../../coordination/topology/topology.ts";
 import { Fifo } from "../../../mailbox/fifo.ts";
 import {
   FrameFlag,
@@ -282,8 +287,7 @@ export class NodeGateway implements Gateway {
     const type = custody.typeOf(slot);
     if (!isTransientTell(type) || (frameFlags(type) & FrameFlag.NAMED) !== 0) return false;
     const sender = custody.sourceOf(slot);
-    const isFixed = sender >= 0 && sender < topology.agents && !isNamedRow(topology, sender);
-    return isFixed && this.isLost(sender) && staysDown(registry, sender);
+    return isFixedRow(topology, sender) && this.isLost(sender) && staysDown(registry, sender);
   }
 
   /**
@@ -687,25 +691,51 @@ export class NodeGateway implements Gateway {
     return true;
   }
 
-  /** Gives up these durable messages, which a successor node finishes, unless they were already delivered here. */
+  /**
+   * Gives up these durable messages, which a successor node finishes, unless they were already delivered here. Their
+   * senders' earlier messages to the same fixed agents would now arrive after them, and become dead letters.
+   */
   disown(messages: readonly UnfinishedMessage[]): void {
     this.durable?.disown(messages);
-    for (const [id, { slot, name, isTaken }] of [...this.#held]) {
-      if (name !== null && !isTaken && this.durable?.isDisowned(name) === true) this.#end(id, slot);
+    const { custody, topology } = this.#thread.view;
+    const overtaken = new Set<string>();
+    for (const [id, held] of [...this.#held].reverse()) {
+      const { slot, name, isTaken } = held;
+      const target = custody.targetOf(slot);
+      const priority = Frame.priority(custody.words, slot + SLOT_FRAME);
+      const channel = `${custody.sourceOf(slot)} ${target} ${priority}`;
+      if (name === null) {
+        if (overtaken.has(channel) && this.#isResent(held))
+          this.#deadLetter(id, slot, DeadLetterCode.OVERTAKEN);
+      } else if (!isTaken && this.durable?.isDisowned(name) === true) {
+        if (isFixedRow(topology, target)) overtaken.add(channel);
+        this.#end(id, slot);
+      }
     }
+  }
+
+  /** Whether the message is a tell or an ask that this node sends again if it gets no report. */
+  #isResent(held: Held): boolean {
+    const kind = this.#thread.view.custody.kindOf(held.slot);
+    const isMessage = kind === FrameKind.TELL || kind === FrameKind.ASK;
+    return isMessage && !held.isSentCall && !this.#isCall(held);
   }
 
   /**
    * Called when this node was declared dead. Other nodes may have finished its durable messages, so those are held back
-   * until the journal's replication has caught up.
+   * until the journal's replication has caught up. Their senders' other messages wait with them, to stay in order.
    */
   withhold(): void {
-    const { words } = this.#thread.view.custody;
+    if (this.#unwritten === undefined) return;
+    const { custody } = this.#thread.view;
+    const durable = this.#held.filter(({ name }) => name !== null);
+    const senders = new Set(durable.map(({ slot }) => custody.sourceOf(slot)));
+    this.#unwritten.forgetMessages();
     for (const [id, held] of this.#held) {
-      if (held.name === null || held.isUnwritten) continue;
-      const sender = Frame.source(words, held.slot + SLOT_FRAME);
-      held.isUnwritten = this.#unwritten?.keeps(id, sender, true) === true;
-      if (held.isUnwritten) held.node = undefined;
+      const sender = custody.sourceOf(held.slot);
+      if (!held.isUnwritten && !(senders.has(sender) && this.#isResent(held))) continue;
+      held.isUnwritten = this.#unwritten.keeps(id, sender, true);
+      held.node = undefined;
     }
   }
 

@@ -1,5 +1,5 @@
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
-import { isNamedRow, type Topology } from "../../../coordination/topology/topology.ts";
+import { isFixedRow, type Topology } from "../../../coordination/topology/topology.ts";
 import type { OriginId } from "../../../mailbox/origin-id.ts";
 
 /** A message that has waited for its sector to start. `createdMs` is by this node's clock. */
@@ -19,15 +19,14 @@ export interface WaitingMessage {
  * of one message keep their order.
  */
 export function restoreSendOrder(topology: Topology, messages: WaitingMessage[]): void {
-  const { agents, rows } = topology;
   const durableTo = new Set(messages.filter((each) => each.isDurable).map((each) => each.target));
   /** By sender and target. */
   const channels = new Map<number, { at: number; id: OriginId; message: WaitingMessage }[]>();
   for (const [at, message] of messages.entries()) {
     const { target } = message;
-    if (!durableTo.has(target) || target >= agents || isNamedRow(topology, target)) continue;
+    if (!durableTo.has(target) || !isFixedRow(topology, target)) continue;
     const id = message.originId();
-    getOrCreate(channels, id[0] * rows + target, Array).push({ at, id, message });
+    getOrCreate(channels, id[0] * topology.rows + target, Array).push({ at, id, message });
   }
   for (const channel of channels.values()) {
     if (channel.every(({ message }) => message.isDurable === channel[0].message.isDurable))
