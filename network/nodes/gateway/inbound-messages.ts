@@ -9,13 +9,15 @@ import { sectorOf } from "../../../coordination/topology/topology.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import { emptyHeader, type Header } from "../../../mailbox/header.ts";
-import { MessageBlock } from "../transport/message-block.ts";
+import { ANY_EPOCH, MessageBlock } from "../transport/message-block.ts";
 import { nameOf } from "../transport/node-message.ts";
-import { EarlyMessages, type WaitingMessage } from "./early-messages.ts";
+import { type EarlyMessage, EarlyMessages } from "./early-messages.ts";
+import { isTransientTell } from "./held-message.ts";
 import { durableNameAt, type InboundDurable } from "./inbound-durable.ts";
 import type { LaneQueue } from "./lane-queue.ts";
 import type { PendingAcks } from "./pending-acks.ts";
 import type { SectorMap } from "./sector-map.ts";
+import type { WaitingMessage } from "./send-order.ts";
 import { SlewedOffset } from "./slewed-offset.ts";
 
 interface ArrivalPorts {
@@ -40,6 +42,8 @@ interface ArrivalPorts {
 const MAX_SOURCES = 1024;
 /** Maximum blocks pooled for reuse when messages have to wait for capacity. */
 const SPARE_BLOCKS = 8;
+/** Time for a worker's successor to answer the control requests that were still on its lane, ms. */
+const SUCCESSOR_MS = 1_000;
 
 /** Consecutive messages in a block that wait for capacity: from `word` up to `behind` or the end of the block. */
 interface WaitingRun {
@@ -83,6 +87,36 @@ export class InboundMessages {
     return [...this.#places].findLast(([key]) => nameOf(key) === node)?.[1] ?? 0;
   }
 
+  /**
+   * Call when a worker has been replaced. Control requests are not in custody, so those that the dead worker had read get no
+   * answer. They are reported as finished, or both nodes would keep them for ever, and neither could stop gracefully.
+   */
+  onWorkerBack(worker: number): void {
+    const { owed, thread } = this.#ports;
+    const open = owed.numbersWhere(
+      (each) => each.kind === FrameKind.CONTROL && each.thread === worker,
+    );
+    if (open.length === 0) return;
+    const onTimer = (): void => {
+      for (const number of open) owed.finish(number);
+    };
+    thread.wheel.schedule(thread.refreshClock() + SUCCESSOR_MS, { onTimer }, 0);
+  }
+
+  /**
+   * Takes charge of the tells from a node that is about to leave, by reporting them as finished. If their agents move, they
+   * then follow from here instead of going back to that node.
+   */
+  adoptTells(node: string): void {
+    const { owed } = this.#ports;
+    const isTell = ({ node: from, block, word }: EarlyMessage): boolean =>
+      from === node && isTransientTell(Frame.type(block.words, word));
+    for (const { block, word, offsetMs } of this.early.takeWhere(isTell))
+      this.#placeInOrder(node, block, word, offsetMs);
+    const tells = owed.numbersWhere((each) => each.node === node && each.kind === FrameKind.TELL);
+    for (const number of tells) owed.finish(number);
+  }
+
   /** Accepts a block of messages. `offsetMs` is the sender's clock minus ours. */
   take(node: string, messages: Uint8Array, offsetMs: number): void {
     const { thread, lanes } = this.#ports;
@@ -112,7 +146,7 @@ export class InboundMessages {
   }
 
   #take(node: string, block: MessageBlock, word: number, measuredOffsetMs: number): void {
-    const { thread, map, lanes, durable, back } = this.#ports;
+    const { thread, map, durable, back } = this.#ports;
     if (Frame.payload(block.words, word) > thread.plan.maxPayloadBytes) {
       this.#takeLong(node, block, word, measuredOffsetMs);
       return;
@@ -120,8 +154,10 @@ export class InboundMessages {
     const sector = sectorOf(thread.view.topology, Frame.target(block.words, word));
     const offsetMs = this.early.offsetFor(sector, node, measuredOffsetMs);
     // A higher epoch means that the sector has moved, and this node has not heard yet.
+    const epoch = block.epochAt(word);
     const isOurs =
-      sector >= 0 && map.isHere(sector) && block.epochAt(word) <= map.hostOf(sector).epoch;
+      sector >= 0 &&
+      (epoch === ANY_EPOCH || (map.isHere(sector) && epoch <= map.hostOf(sector).epoch));
     if (!isOurs && this.#isEarly(sector, block, word)) {
       this.early.add(sector, { node, block, word, offsetMs });
       return;
@@ -131,7 +167,11 @@ export class InboundMessages {
     if (!isOurs || (name !== null && durable?.isFailing === true)) back(node, id);
     else if (name !== null && durable !== undefined)
       this.#acceptDurable(durable, node, block, word, offsetMs);
-    else if (!lanes.isEmpty || !this.#place(node, block, word, offsetMs))
+    else this.#placeInOrder(node, block, word, offsetMs);
+  }
+
+  #placeInOrder(node: string, block: MessageBlock, word: number, offsetMs: number): void {
+    if (!this.#ports.lanes.isEmpty || !this.#place(node, block, word, offsetMs))
       this.#placeLater(node, block, word, offsetMs);
   }
 
@@ -219,14 +259,14 @@ export class InboundMessages {
   }
 
   #place(node: string, block: MessageBlock, word: number, offsetMs: number): boolean {
-    const { owed } = this.#ports;
+    const { owed, thread } = this.#ports;
     const isTell = this.#read(block, word, offsetMs);
     block.frame = word;
     const length = Frame.length(block.words, word) - FRAME_BYTES;
     if (!this.#frames.place(this.#header, length, block)) return false;
-    const { kind, flags } = this.#header;
+    const { kind, flags, target } = this.#header;
     const isOfTurn = kind === FrameKind.ASK && (flags & FrameFlag.PROBE) === 0;
-    owed.add(node, block.idAt(word), !isTell, isOfTurn);
+    owed.add(node, block.idAt(word), !isTell, isOfTurn, kind, thread.view.placement[target]);
     if (kind === FrameKind.TELL || kind === FrameKind.ASK)
       this.#trace(node, Frame.sequence(block.doubles, word));
     return true;

@@ -10,7 +10,13 @@ import type { CutMessage } from "../../../api/mesh/cut.ts";
 import { isCall } from "../../../api/named/call.ts";
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import { attempt } from "../../../coordination/primitives/values.ts";
-import { isNamedRow, kindOf, sectorOf } from "../../../coordination/topology/topology.ts";
+import { staysDown } from "../../../coordination/registry/agent-state.ts";
+import {
+  isFixedRow,
+  isNamedRow,
+  kindOf,
+  sectorOf,
+} from "../../../coordination/topology/topology.ts";
 import { Fifo } from "../../../mailbox/fifo.ts";
 import {
   FrameFlag,
@@ -22,6 +28,7 @@ import {
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import { isOfMain } from "../../../mailbox/journal-entry.ts";
 import { Count, SLOT_FRAME } from "../../../mailbox/layout.ts";
+import { firstNameAt } from "../../../mailbox/origin-id.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
 import { broughtSendsAt } from "../../../mailbox/sent-digests.ts";
 import { outboundTierOf } from "../../../named/admission/call-tiers.ts";
@@ -30,12 +37,11 @@ import { isWakeMessage } from "../../../named/schedules/wake-message.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import { NameMap } from "../../../storage/journal/name-map.ts";
 import type { UnfinishedMessage } from "../../../storage/journal/orphaned-journal.ts";
-import { MessageBlock } from "../transport/message-block.ts";
+import { ANY_EPOCH, MessageBlock } from "../transport/message-block.ts";
 import { NodeKind, type NodeMessage, nameOf, sizeOf } from "../transport/node-message.ts";
 import { AwaitingJournal } from "./awaiting-journal.ts";
 import { DeliveryWaits } from "./delivery-waits.ts";
-import type { WaitingMessage } from "./early-messages.ts";
-import { type Held, nothingHeld } from "./held-message.ts";
+import { type Held, isTransientTell, nothingHeld } from "./held-message.ts";
 import { type DurableName, durableNameAt, InboundDurable } from "./inbound-durable.ts";
 import { InboundMessages } from "./inbound-messages.ts";
 import { LaneQueue } from "./lane-queue.ts";
@@ -47,6 +53,7 @@ import { PendingAcks } from "./pending-acks.ts";
 import { RemoteReplies, type RemoteRepliesParts } from "./remote-replies.ts";
 import type { RemoteRows } from "./remote-rows.ts";
 import type { SectorMap } from "./sector-map.ts";
+import { restoreSendOrder, type WaitingMessage } from "./send-order.ts";
 import { SpilledCalls } from "./spilled-calls.ts";
 
 /** Maximum id ranges in one DONE message. */
@@ -106,6 +113,8 @@ export class NodeGateway implements Gateway {
   readonly #interrupted = new Map<number, { beganMs: number; endedMs: number }>();
   /** Sectors that another node has taken from this one, and that have not started here again. */
   readonly #lostSectors = new Set<number>();
+  /** Set once this node is about to leave: the node that takes the tells for sectors without a host. */
+  #successor: string | undefined;
   readonly #pendingAcks: PendingAcks;
   readonly #spilled: SpilledCalls;
   readonly #lanes: LaneQueue;
@@ -199,6 +208,10 @@ export class NodeGateway implements Gateway {
       this.#end(0, slot);
       return true;
     }
+    if (this.#isOvertakenByEnd(slot)) {
+      this.#deadLetter(0, slot, DeadLetterCode.OVERTAKEN);
+      return true;
+    }
     const name = durableNameAt(view.custody, slot + SLOT_FRAME);
     const isTaken =
       name !== null &&
@@ -262,6 +275,19 @@ export class NodeGateway implements Gateway {
       this.#sharesSendersFate(slot) &&
       this.isLost(this.#thread.view.custody.sourceOf(slot))
     );
+  }
+
+  /**
+   * Whether the message is a tell of a fixed agent that has ended in a lost sector. The sector's next node reports that end to
+   * the watchers, without waiting for the tells that only this node has.
+   */
+  #isOvertakenByEnd(slot: number): boolean {
+    if (this.#lostSectors.size === 0) return false;
+    const { custody, topology, registry } = this.#thread.view;
+    const type = custody.typeOf(slot);
+    if (!isTransientTell(type) || (frameFlags(type) & FrameFlag.NAMED) !== 0) return false;
+    const sender = custody.sourceOf(slot);
+    return isFixedRow(topology, sender) && this.isLost(sender) && staysDown(registry, sender);
   }
 
   /**
@@ -338,7 +364,8 @@ export class NodeGateway implements Gateway {
       this.#lanes.place(() => this.#deliverLocally(id));
       return;
     }
-    const { node } = this.#map.hostOf(held.sector);
+    const node =
+      this.#map.hostOf(held.sector).node ?? (this.#isGivenAway(held) ? this.#successor : undefined);
     held.node = node;
     if (node === undefined) return;
     const { words } = this.#thread.view.custody;
@@ -353,6 +380,24 @@ export class NodeGateway implements Gateway {
     getOrCreate(this.#unsent, node, newQueue).push(held.id);
     held.unsentTo = node;
     this.#ports.wanted(node);
+  }
+
+  /**
+   * From now on, other nodes take the tells that no journal has, whichever node has their sector. `successor` gets those whose
+   * sector has no host. Returns a function that says whether this node still has any of the tells that it has now.
+   */
+  giveTellsAway(successor: string): () => boolean {
+    this.#successor = successor;
+    const endId = this.#held.next + this.departures.length;
+    for (const held of this.#held.filter((each) => each.node === undefined || each.isReturned))
+      if (this.#isGivenAway(held) && !this.#map.isHere(held.sector)) this.#route(held);
+    return () =>
+      this.#held.next < endId ||
+      this.#held.filter((held) => held.id < endId && this.#isGivenAway(held)).length > 0;
+  }
+
+  #isGivenAway({ slot }: Held): boolean {
+    return this.#successor !== undefined && isTransientTell(this.#thread.view.custody.typeOf(slot));
   }
 
   #written(id: number): void {
@@ -371,10 +416,16 @@ export class NodeGateway implements Gateway {
   /**
    * Reroutes the unfinished messages of a sector that has moved, oldest first. A durable message or a call that
    * another node has or is about to get waits for that node's report, because it may have been handled there.
-   * `recovered` are further messages for the sector, from the journals of lost nodes.
+   * `recovered` are further messages for the sector, from the journals of lost nodes, and `open` those that its last node
+   * had accepted.
    */
-  moved(sector: number, recovered: readonly WaitingMessage[] = []): void {
-    const { words, doubles } = this.#thread.view.custody;
+  moved(
+    sector: number,
+    recovered: readonly WaitingMessage[] = [],
+    open: readonly WaitingMessage[] = [],
+  ): void {
+    const { custody, topology } = this.#thread.view;
+    const { words, doubles } = custody;
     const waiting = [...recovered, ...this.inbound.takeEarly(sector)];
     for (const held of this.#held.filter((each) => each.sector === sector)) {
       const at = held.slot + SLOT_FRAME;
@@ -383,14 +434,25 @@ export class NodeGateway implements Gateway {
       else if (!held.counted) held.counted = this.#rows.count(held.row, Frame.length(words, at), 1);
       const isDurable = Frame.has(words, at, FrameFlag.DURABLE);
       const isCall = held.isSentCall || this.#isCall(held);
-      if ((isDurable || isCall) && held.node !== undefined && !held.isReturned) continue;
+      const awaitsReport = isDurable || isCall || this.#isGivenAway(held);
+      if (awaitsReport && held.node !== undefined && !held.isReturned) continue;
       const { id } = held;
       // An early message may be a copy of this one, and replace it.
       const deliver = (): unknown => this.#held.get(id) === held && this.#route(held);
-      waiting.push({ createdMs: Frame.createdMs(doubles, at), deliver });
+      waiting.push({
+        createdMs: Frame.createdMs(doubles, at),
+        target: Frame.target(words, at),
+        isDurable,
+        originId: () => firstNameAt(custody, at),
+        deliver,
+      });
     }
     // Not in the order of arrival: what was left in the mailboxes reaches main after the messages that came later.
-    for (const { deliver } of waiting.sort((a, b) => a.createdMs - b.createdMs)) deliver();
+    waiting.sort((a, b) => a.createdMs - b.createdMs);
+    // The open messages come before other nodes' copies of them, which do not record what their turns already sent.
+    const all = [...open, ...waiting];
+    restoreSendOrder(topology, all);
+    for (const { deliver } of all) deliver();
     this.deliveries.advance(sector);
   }
 
@@ -494,6 +556,7 @@ export class NodeGateway implements Gateway {
   #dropObsolete(): void {
     for (const [id, { slot, isUnwritten }] of [...this.#held])
       if (this.#isObsolete(slot) || (isUnwritten && this.#isVoid(slot))) this.#end(id, slot);
+      else if (this.#isOvertakenByEnd(slot)) this.#deadLetter(id, slot, DeadLetterCode.OVERTAKEN);
   }
 
   /**
@@ -613,8 +676,10 @@ export class NodeGateway implements Gateway {
   }
 
   /** Appends a message to the block. Returns false if it became a dead letter instead. */
-  #write({ id, slot, sector }: Held): boolean {
-    const fault = this.#writeMessage(this.#block, id, slot, this.#map.hostOf(sector).epoch);
+  #write(held: Held): boolean {
+    const { id, slot, sector } = held;
+    const epoch = this.#isGivenAway(held) ? ANY_EPOCH : this.#map.hostOf(sector).epoch;
+    const fault = this.#writeMessage(this.#block, id, slot, epoch);
     if (fault !== undefined) {
       this.#deadLetter(id, slot, fault);
       return false;
@@ -626,25 +691,51 @@ export class NodeGateway implements Gateway {
     return true;
   }
 
-  /** Gives up these durable messages, which a successor node finishes, unless they were already delivered here. */
+  /**
+   * Gives up these durable messages, which a successor node finishes, unless they were already delivered here. Their
+   * senders' earlier messages to the same fixed agents would now arrive after them, and become dead letters.
+   */
   disown(messages: readonly UnfinishedMessage[]): void {
     this.durable?.disown(messages);
-    for (const [id, { slot, name, isTaken }] of [...this.#held]) {
-      if (name !== null && !isTaken && this.durable?.isDisowned(name) === true) this.#end(id, slot);
+    const { custody, topology } = this.#thread.view;
+    const overtaken = new Set<string>();
+    for (const [id, held] of [...this.#held].reverse()) {
+      const { slot, name, isTaken } = held;
+      const target = custody.targetOf(slot);
+      const priority = Frame.priority(custody.words, slot + SLOT_FRAME);
+      const channel = `${custody.sourceOf(slot)} ${target} ${priority}`;
+      if (name === null) {
+        if (overtaken.has(channel) && this.#isResent(held))
+          this.#deadLetter(id, slot, DeadLetterCode.OVERTAKEN);
+      } else if (!isTaken && this.durable?.isDisowned(name) === true) {
+        if (isFixedRow(topology, target)) overtaken.add(channel);
+        this.#end(id, slot);
+      }
     }
+  }
+
+  /** Whether the message is a tell or an ask that this node sends again if it gets no report. */
+  #isResent(held: Held): boolean {
+    const kind = this.#thread.view.custody.kindOf(held.slot);
+    const isMessage = kind === FrameKind.TELL || kind === FrameKind.ASK;
+    return isMessage && !held.isSentCall && !this.#isCall(held);
   }
 
   /**
    * Called when this node was declared dead. Other nodes may have finished its durable messages, so those are held back
-   * until the journal's replication has caught up.
+   * until the journal's replication has caught up. Their senders' other messages wait with them, to stay in order.
    */
   withhold(): void {
-    const { words } = this.#thread.view.custody;
+    if (this.#unwritten === undefined) return;
+    const { custody } = this.#thread.view;
+    const durable = this.#held.filter(({ name }) => name !== null);
+    const senders = new Set(durable.map(({ slot }) => custody.sourceOf(slot)));
+    this.#unwritten.forgetMessages();
     for (const [id, held] of this.#held) {
-      if (held.name === null || held.isUnwritten) continue;
-      const sender = Frame.source(words, held.slot + SLOT_FRAME);
-      held.isUnwritten = this.#unwritten?.keeps(id, sender, true) === true;
-      if (held.isUnwritten) held.node = undefined;
+      const sender = custody.sourceOf(held.slot);
+      if (!held.isUnwritten && !(senders.has(sender) && this.#isResent(held))) continue;
+      held.isUnwritten = this.#unwritten.keeps(id, sender, true);
+      held.node = undefined;
     }
   }
 
