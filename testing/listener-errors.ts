@@ -33,6 +33,10 @@ export class ListenerErrors {
   #call(listener: EmitListener, event: EmittedEvent): unknown {
     // Before the call, which may change the value.
     const key = inspect([event.agent, event.name, event.value], { depth: null });
+    const end = (value: unknown): unknown => {
+      this.#resolve(listener, key);
+      return value;
+    };
     const fail = (error: unknown): never => {
       if (isRefusal(error)) this.#resolve(listener, key);
       else this.#unresolved.getOrInsert(listener, new Map()).set(key, error);
@@ -41,8 +45,7 @@ export class ListenerErrors {
     };
     try {
       const result = listener(event);
-      if (!isPending(result)) return this.#resolve(listener, key);
-      return Promise.resolve(result).then(() => this.#resolve(listener, key), fail);
+      return isPending(result) ? Promise.resolve(result).then(end, fail) : end(result);
     } catch (error) {
       return fail(error);
     }

@@ -1,12 +1,13 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { isAsyncFunction } from "node:util/types";
 import { ACCEPTED, DROPPED, REJECTED } from "../../api/actor/receipt.ts";
+import { isRefusal } from "../../api/actor/refusal.ts";
 import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
 import type { EmitListener } from "../../api/mesh/mesh-listeners.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { RetryPacer } from "./retry-pacer.ts";
 
-/** A call of a listener that has thrown, or has returned a promise. */
+/** A call of a listener that has thrown, or has returned a promise or a refusal. */
 export class ListenerCall {
   readonly listener: EventListener;
   result: PromiseLike<unknown> | undefined;
@@ -50,6 +51,7 @@ export class EventListener {
     try {
       const result = this.#isAsync ? asyncCalls.run(call, callback, event) : callback(event);
       if (isPending(result)) call.result = result;
+      else if (isRefusal(result)) call.result = Promise.resolve(result);
     } catch (error) {
       call.result = Promise.reject(error);
     }

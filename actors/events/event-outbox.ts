@@ -310,15 +310,20 @@ export class EventOutbox implements LineHost {
       if (queue.lines.length > 0) this.queues.store(queue);
   }
 
-  /** Calls no listener any more, and logs the events that end with the mesh. */
-  halt(): void {
+  /** Calls no listener any more. At a graceful stop, it logs the events that end with the mesh. */
+  halt(isStop: boolean): void {
     this.#timers.close();
     for (const queue of this.queues.byAgent.values()) {
-      if (queue.isStored) continue;
-      for (let index = queue.first; index < queue.end; index++)
-        if (queue.lines.length === 0) this.#future.noteDropped(queue.agent);
-        else this.#thread.drops.note(LOST, queue.agent);
+      if (isStop && !queue.isStored) this.#logDropped(queue);
+      for (const line of [...queue.lines]) line.close();
     }
-    for (const line of [...this.#lines()]) line.close();
+    // The spool's file is about to be closed.
+    this.queues.byAgent.clear();
+  }
+
+  #logDropped({ agent, events, lines }: AgentQueue): void {
+    for (let left = events.length; left > 0; left--)
+      if (lines.length === 0) this.#future.noteDropped(agent);
+      else this.#thread.drops.note(LOST, agent);
   }
 }

@@ -145,7 +145,11 @@ export class ListenerLine implements Retryable {
       this.#host.onOpened(call);
     }
     call.finish = () => this.#onSuccess(call);
-    Promise.resolve(call.result).then(call.finish, (error) => this.#onFailure(call, error));
+    Promise.resolve(call.result).then(
+      // As in a handler, a refusal may be returned or thrown.
+      (value) => (isRefusal(value) ? this.#onFailure(call, value) : this.#onSuccess(call)),
+      (error) => this.#onFailure(call, error),
+    );
     if (call.isStopping) queueMicrotask(call.finish);
   }
 
@@ -174,7 +178,7 @@ export class ListenerLine implements Retryable {
     const text = thrownMessage(error, MAX_ERROR_LENGTH);
     const waiting = this.#isFinal(error) ? this.#host.read(this.queue, this.index) : undefined;
     if (waiting === undefined) this.#pause(text);
-    else this.#giveUp(waiting.event, isRefusal(error) ? `${error.code}: ${text}` : text);
+    else this.#giveUp(waiting.event, isRefusal(error) ? withCode(error.code, text) : text);
     this.advance();
   }
 
@@ -242,4 +246,9 @@ export class ListenerLine implements Retryable {
     this.#endCatchingUp();
     this.#host.onProgress(this.queue);
   }
+}
+
+/** A refusal without a message has its code in its place. */
+function withCode(code: string, message: string): string {
+  return message === code ? code : `${code}: ${message}`;
 }

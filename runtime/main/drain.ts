@@ -71,6 +71,7 @@ export function haltMain(mainServices: MainServices, isStop: boolean): void {
   gathers.abandon();
   mainServices.operations.agenda.abandon();
   mainServices.operations.delegations.abandon();
+  mainServices.events.outbox.halt(isStop);
   mainServices.logLosses();
   const { journal, thread } = dispatcher;
   if (isStop && journal !== undefined)

@@ -770,6 +770,7 @@ export class ThreadJournal implements JournalHooks {
     const errno = Atomics.load(this.#control, JOURNAL_ERRNO);
     const error = errno === 0 ? new MeshStoppedError() : diskError(errno);
     for (const { fail } of this.#waiting.concat(this.#open)) fail?.(error);
+    if (this.events.fill > 0) Atomics.store(this.#control, JOURNAL_UNSAVED, 1);
     this.events.abandon(error);
     this.#waiting = [];
     this.#open = [];

@@ -164,6 +164,16 @@ describe("dead letters", () => {
     ]);
   });
 
+  test("a refusal may also be returned", async () => {
+    const mesh = await meshOf();
+    mesh.on("emit", () => refuse("AT_ONCE"));
+    mesh.on("emit", async () => refuse("LATER"));
+    await setLevels(mesh, 1);
+    await mesh.advance(10);
+    const errors = mesh.deadLetters.list().map(({ error }) => error);
+    expect(errors.sort()).toEqual(["AT_ONCE", "LATER"]);
+  });
+
   test("an event that fails for 24 hours is a letter, which outlasts a crash and two other trees", async () => {
     const mesh = await meshOf();
     const dimmer = dimmerOn(mesh, true);

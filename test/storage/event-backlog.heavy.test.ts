@@ -91,7 +91,9 @@ test("a frozen file has the events of the states in it, and a start from it stor
   await first.stop();
 
   const dataDir = temporaryDirectory();
-  await (await start({ dataDir, from: await readCut(file) })).stop();
+  const unheard = await start({ dataDir, from: await readCut(file) });
+  await unheard.stop();
+  expect(unheard.status().events).toBeUndefined();
   await using mesh = await start({ dataDir });
   const webhook = webhookOn(mesh);
   await until("all events", () => webhook.count >= 10_003, 120_000);
