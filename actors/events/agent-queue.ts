@@ -1,7 +1,9 @@
-import { Fifo } from "../../mailbox/fifo.ts";
 import type { EventListener } from "./event-listener.ts";
 import type { SpooledEvent } from "./event-spool.ts";
 import type { ListenerLine } from "./listener-line.ts";
+
+/** The ended events that a short queue keeps in its array. */
+const MAX_ENDED = 64;
 
 /**
  * One agent's events that some listener has not finished, oldest first. They end in that order, so a restart never repeats an
@@ -15,7 +17,9 @@ export class AgentQueue {
   sector: number;
   /** When the event was emitted that has opened the queue, ms of the mesh clock. */
   readonly openedMs: number;
-  readonly events: Fifo<SpooledEvent> = new Fifo();
+  /** The events from the index `#base` on. Not a `Fifo`, whose array would keep each number in an object of its own. */
+  #events: SpooledEvent[] = [];
+  #base = 0;
   /** The index of the oldest event. */
   first = 0;
   /** One for each listener that is behind. */
@@ -40,7 +44,7 @@ export class AgentQueue {
 
   /** The index that the next event gets. */
   get end(): number {
-    return this.first + this.events.length;
+    return this.#base + this.#events.length;
   }
 
   /** The index of the oldest event that a present listener has not finished. */
@@ -51,14 +55,27 @@ export class AgentQueue {
   }
 
   at(index: number): SpooledEvent {
-    return this.events.at(index - this.first) as SpooledEvent;
+    return this.#events[index - this.#base];
+  }
+
+  /** A copy of the events, oldest first. */
+  toArray(): SpooledEvent[] {
+    return this.#events.slice(this.first - this.#base);
+  }
+
+  push(event: SpooledEvent): void {
+    this.#events.push(event);
   }
 
   /** Removes and returns the oldest event. */
   shift(): SpooledEvent {
     this.#recipients?.delete(this.first);
-    this.first++;
-    return this.events.shift() as SpooledEvent;
+    const event = this.at(this.first++);
+    if (this.first - this.#base > Math.max(MAX_ENDED, this.end - this.first)) {
+      this.#events = this.toArray();
+      this.#base = this.first;
+    }
+    return event;
   }
 
   lineOf(listener: EventListener): ListenerLine | undefined {

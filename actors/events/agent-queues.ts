@@ -69,7 +69,7 @@ export class AgentQueues {
     queue.sector = Math.max(queue.sector, sectorOfEvent(memory, word));
     if (isJournaled) this.store(queue);
     else if (queue.isStored) this.#keep(event);
-    queue.events.push(event);
+    queue.push(event);
     return queue;
   }
 
@@ -108,7 +108,7 @@ export class AgentQueues {
       if (queue.isStored) this.end(this.#spool.read(event), 0, queue.row);
       this.#spool.free(event);
     }
-    if (queue.events.length === 0 && queue.lines.length === 0) this.#delete(queue);
+    if (queue.first === queue.end && queue.lines.length === 0) this.#delete(queue);
   }
 
   /** Ends the event at `word` in the journal, if that has it. `row` is its agent's, or −1. */
@@ -125,7 +125,7 @@ export class AgentQueues {
     queue.isHeld = true;
     for (const line of [...queue.lines]) line.close();
     this.#delete(queue);
-    return queue.events.toArray();
+    return queue.toArray();
   }
 
   #delete(queue: AgentQueue): void {

@@ -321,8 +321,8 @@ export class EventOutbox implements LineHost {
     this.queues.byAgent.clear();
   }
 
-  #logDropped({ agent, events, lines }: AgentQueue): void {
-    for (let left = events.length; left > 0; left--)
+  #logDropped({ agent, first, end, lines }: AgentQueue): void {
+    for (let index = first; index < end; index++)
       if (lines.length === 0) this.#future.noteDropped(agent);
       else this.#thread.drops.note(LOST, agent);
   }

@@ -26,8 +26,8 @@ const HEADROOM = 3;
 /** More than the length of any frame in the space. */
 const LENGTHS = 2 * OVERFLOW_CHUNK_BYTES;
 
-/** Where a waiting event is: its position and length in one number, or a copy of its frame if the space has refused it. */
-export type SpooledEvent = number | FrameMemory;
+/** Where a waiting event is: its position and length in one number, or a negative key if the space has refused it. */
+export type SpooledEvent = number;
 
 /**
  * The frames of the events that wait for listeners. They are outside the heap, and beyond a few MiB in a file if there is one.
@@ -42,6 +42,8 @@ export class EventSpool {
   readonly #limitBytes: number;
   #space: OverflowSpace | undefined;
   #hasGrown = false;
+  readonly #inHeap = new Map<SpooledEvent, FrameMemory>();
+  #lastKey = 0;
   #heapBytes = 0;
   #scratch: FrameMemory = entryMemory(new ArrayBuffer(0));
 
@@ -78,7 +80,8 @@ export class EventSpool {
     const position = this.#store(copy.bytes, length);
     if (position !== undefined) return (position / OVERFLOW_UNIT_BYTES) * LENGTHS + length;
     this.#heapBytes += HEAP_FRAME_BYTES + length;
-    return entryMemory(copy.bytes.slice(0, entryRoom(length)).buffer);
+    this.#inHeap.set(--this.#lastKey, entryMemory(copy.bytes.slice(0, entryRoom(length)).buffer));
+    return this.#lastKey;
   }
 
   /** Undefined if there is no room, as on a full disk. The frame then stays in the heap, and the backlog is full sooner. */
@@ -103,7 +106,7 @@ export class EventSpool {
 
   /** The frame at word 0, valid until the next call of `read` or `put`. Throws if the file cannot be read. */
   read(event: SpooledEvent): FrameMemory {
-    if (typeof event !== "number") return event;
+    if (event < 0) return this.#inHeap.get(event) as FrameMemory;
     const length = lengthOf(event);
     const copy = this.#scratchFor(length);
     (this.#space as OverflowSpace).read(copy.bytes, length, positionOf(event));
@@ -111,9 +114,11 @@ export class EventSpool {
   }
 
   free(event: SpooledEvent): void {
-    const length = typeof event === "number" ? lengthOf(event) : Frame.length(event.words, 0);
-    if (typeof event === "number") (this.#space as OverflowSpace).free(positionOf(event));
-    else this.#heapBytes -= HEAP_FRAME_BYTES + length;
+    const length = event < 0 ? Frame.length(this.read(event).words, 0) : lengthOf(event);
+    if (event < 0) {
+      this.#inHeap.delete(event);
+      this.#heapBytes -= HEAP_FRAME_BYTES + length;
+    } else (this.#space as OverflowSpace).free(positionOf(event));
     this.bytes -= length;
     if (--this.count === 0 && this.#hasGrown) this.#shrink();
   }

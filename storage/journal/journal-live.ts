@@ -1,4 +1,3 @@
-import { compareSequences } from "../../actors/thread/epoch-ids.ts";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import {
@@ -12,6 +11,7 @@ import {
   turnKeyOf,
 } from "../../mailbox/journal-entry.ts";
 import { MappedSequences, SequenceMap } from "./sequence-map.ts";
+import { SparseSequences } from "./sparse-sequences.ts";
 
 /** An unfinished operation and its progress. */
 export interface LiveOperation<Value> {
@@ -80,7 +80,7 @@ export type LiveParts = Pick<
 >;
 
 /** The ordinals of the live entries, which it follows through a journal. */
-export class LiveEntries extends LiveMaps<number, SequenceMap, Map<number, number>> {
+export class LiveEntries extends LiveMaps<number, SequenceMap, SparseSequences> {
   /** Called with the ordinal of each entry that {@link apply} ends or replaces. */
   onEnded: ((value: number) => void) | undefined;
 
@@ -95,7 +95,10 @@ export class LiveEntries extends LiveMaps<number, SequenceMap, Map<number, numbe
     const messages = new Map(
       Array.from(parts.messages, ([key, map]) => [key, SequenceMap.of(map)]),
     );
-    return Object.assign(new LiveEntries(), parts, { messages });
+    const events = new Map(
+      Array.from(parts.events, ([key, table]) => [key, SparseSequences.of(table)]),
+    );
+    return Object.assign(new LiveEntries(), parts, { messages, events });
   }
 
   /** Applies the entry at `word`; `keep` returns its ordinal, and is called if the entry becomes live. */
@@ -191,7 +194,7 @@ export class LiveEntries extends LiveMaps<number, SequenceMap, Map<number, numbe
     for (const [origin, events] of this.events)
       contents.events.set(origin, {
         size: events.size,
-        values: () => inOrder(events, readMessage),
+        values: () => events.values().map(readMessage),
       });
     const readLetter = ({ message, mark }: LiveLetter<number>) => ({
       message: read(message),
@@ -217,9 +220,7 @@ export class LiveEntries extends LiveMaps<number, SequenceMap, Map<number, numbe
   }
 
   #event(origin: number, sequence: number, value: number): void {
-    const events = this.events.get(origin) ?? new Map<number, number>();
-    this.#end(events.get(sequence));
-    this.events.set(origin, events.set(sequence, value));
+    this.#end(getOrCreate(this.events, origin, newSparseSequences).set(sequence, value));
   }
 
   #outcome(operation: number, agent: number, outcome: number): void {
@@ -275,17 +276,13 @@ export class LiveEntries extends LiveMaps<number, SequenceMap, Map<number, numbe
     this.#dropSendRecords(origin, sequence);
     this.#end(this.#takeMessage(origin, sequence));
     const events = this.events.get(origin);
-    this.#end(events?.get(sequence));
-    if (events?.delete(sequence) === true && events.size === 0) this.events.delete(origin);
+    this.#end(events?.take(sequence));
+    if (events?.size === 0) this.events.delete(origin);
   }
 }
 
-function* inOrder<Value>(
-  ordinals: ReadonlyMap<number, number>,
-  read: (ordinal: number) => Value,
-): Iterable<Value> {
-  for (const sequence of Float64Array.from(ordinals.keys()).sort(compareSequences))
-    yield read(ordinals.get(sequence) as number);
+function newSparseSequences(): SparseSequences {
+  return new SparseSequences();
 }
 
 function newSequenceMap(): SequenceMap {

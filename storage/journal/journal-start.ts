@@ -51,6 +51,6 @@ export function continueJournal(
 /** The buffers that can move to the writer's thread with a journal's end, instead of being copied. */
 export function buffersOf({ segments, live }: JournalEnd): ArrayBuffer[] {
   const tables = segments.map(({ places }) => places).filter(({ length }) => length > 0);
-  const pages = Array.from(live.messages.values(), ({ cells }) => cells);
+  const pages = [...live.messages.values(), ...live.events.values()].map(({ cells }) => cells);
   return [...tables, ...pages].map(({ buffer }) => buffer);
 }
