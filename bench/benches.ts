@@ -11,6 +11,7 @@ import { DEVICES } from "./devices/index.ts";
 import { mixedFleet } from "./devices/mixed-fleet.ts";
 import { reconnect } from "./devices/reconnect.ts";
 import { servicesAtT } from "./devices/services-at-t.ts";
+import { eventBacklog } from "./events/index.ts";
 import { freeze } from "./faults/freeze.ts";
 import { hang } from "./faults/hang.ts";
 import { restart } from "./faults/restart.ts";
@@ -78,6 +79,7 @@ export const BENCHES: readonly Bench[] = [
   overload,
   freeze,
   ...JOURNAL,
+  eventBacklog,
   arrival,
   idle,
   timerHeartbeats,
