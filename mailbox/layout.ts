@@ -141,6 +141,8 @@ export const CONTROL_DEBUG_FROM_F64 = 88;
 export const CONTROL_DEBUG_UNTIL_F64 = 89;
 /** Float64 index, on the main thread: how many times its limit the backlog of events has, rounded down. */
 export const CONTROL_EVENT_FILL_F64 = 90;
+/** Float64 index, on the main thread: the number of the app's listeners of events. */
+export const CONTROL_LISTENERS_F64 = 91;
 /** Float64 index of a ring with the start and end of the last {@link STALLS_KEPT} stalls, ms of the mesh clock. */
 export const CONTROL_STALLS_F64 = 96;
 export const STALLS_KEPT = 64;

@@ -22,16 +22,20 @@ export class AgentQueue {
   #base = 0;
   /** The index of the oldest event. */
   first = 0;
+  /** The index of the oldest event that has not ended. Those before it only stay while the queue is held. */
+  endedUpTo = 0;
   /** One for each listener that is behind. */
   readonly lines: ListenerLine[] = [];
-  /** The journal has all of the events. Otherwise it has none. */
+  /** The journal has all events that have not ended. Otherwise it has none. */
   isStored = false;
   /** A listener has failed or is slow. The events are then stored, and at the backlog's limit the agent may not emit. */
   isBehind = false;
   /** The events from this index on wait for the disk: see `EventOutbox`. */
   writtenUpTo = 0;
-  /** The events stay for a listener that has not been added yet. */
+  /** The events stay for the listeners that may yet be added. */
   isHeld = false;
+  /** How many of those are known to be missing. No event ends before they have come. */
+  missingListeners = 0;
   /** By index: the only listener that gets a replayed dead letter. */
   #recipients: Map<number, EventListener> | undefined;
 
@@ -47,9 +51,9 @@ export class AgentQueue {
     return this.#base + this.#events.length;
   }
 
-  /** The index of the oldest event that a present listener has not finished. */
+  /** The index of the oldest event that a present or a missing listener has not finished. */
   get unfinishedFrom(): number {
-    let index = this.end;
+    let index = this.missingListeners > 0 ? this.endedUpTo : this.end;
     for (const line of this.lines) index = Math.min(index, line.index);
     return index;
   }

@@ -2,7 +2,7 @@ import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { NOBODY } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
-import { CONTROL_EVENT_FILL_F64 } from "../../mailbox/layout.ts";
+import { CONTROL_EVENT_FILL_F64, CONTROL_LISTENERS_F64 } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { EventJournalHooks, Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
@@ -86,7 +86,7 @@ export class AgentQueues {
   store(queue: AgentQueue): void {
     if (queue.isStored || this.#journal === undefined) return;
     queue.isStored = true;
-    for (let index = queue.first; index < queue.end; index++) this.#keep(queue.at(index));
+    for (let index = queue.endedUpTo; index < queue.end; index++) this.#keep(queue.at(index));
   }
 
   #keep(event: SpooledEvent): void {
@@ -102,12 +102,15 @@ export class AgentQueues {
 
   /** Ends the events that no listener needs any more. */
   trim(queue: AgentQueue): void {
-    if (queue.isHeld) return;
-    for (const index = queue.unfinishedFrom; queue.first < index;) {
-      const event = queue.shift();
-      if (queue.isStored) this.end(this.#spool.read(event), 0, queue.row);
-      this.#spool.free(event);
+    if (this.byAgent.get(queue.agent) !== queue) return;
+    const index = queue.unfinishedFrom;
+    for (; queue.endedUpTo < index; queue.endedUpTo++)
+      if (queue.isStored) this.end(this.#spool.read(queue.at(queue.endedUpTo)), 0, queue.row);
+    if (queue.isHeld) {
+      if (index === queue.end) this.#markCaughtUp(queue);
+      return;
     }
+    while (queue.first < index) this.#spool.free(queue.shift());
     if (queue.first === queue.end && queue.lines.length === 0) this.#delete(queue);
   }
 
@@ -119,19 +122,25 @@ export class AgentQueues {
     if (row >= 0) this.#hasUnwrittenEnd[row] = 1;
   }
 
-  /** Removes a queue, and returns its events. They stay in the spool and in the journal. */
+  /** Removes a queue, and returns its unfinished events. They stay in the spool and in the journal. */
   takeOut(queue: AgentQueue): SpooledEvent[] {
+    queue.isHeld = false;
+    this.trim(queue);
     this.store(queue);
-    queue.isHeld = true;
-    for (const line of [...queue.lines]) line.close();
     this.#delete(queue);
+    for (const line of [...queue.lines]) line.close();
     return queue.toArray();
   }
 
   #delete(queue: AgentQueue): void {
     if (this.byAgent.get(queue.agent) !== queue) return;
     this.byAgent.delete(queue.agent);
+    this.#markCaughtUp(queue);
+  }
+
+  #markCaughtUp(queue: AgentQueue): void {
     if (queue.isBehind && queue.row >= 0) this.#thread.view.gauge.hasEventBacklog[queue.row] = 0;
+    queue.isBehind = false;
   }
 
   /** Tells the workers how full the backlog is, if they have to refuse events: see `agent-events.ts`. */
@@ -140,5 +149,10 @@ export class AgentQueues {
     const shown = Math.floor(fill);
     if (controlDoubles[CONTROL_EVENT_FILL_F64] !== shown)
       controlDoubles[CONTROL_EVENT_FILL_F64] = shown;
+  }
+
+  /** Tells the workers the number of listeners, which each event takes into the journal. */
+  publishListeners(count: number): void {
+    this.#thread.view.controlDoubles[CONTROL_LISTENERS_F64] = count;
   }
 }

@@ -14,7 +14,7 @@ export interface BacklogFacts extends Pick<EventBacklog, "bytes" | "failures" | 
 /** Where an agent's oldest unfinished event is. */
 type Place = Pick<ListenerLine, "queue" | "index" | "emittedMs" | "error">;
 
-/** Sums up the queues; undefined if no event waits. Events that only stay for late listeners do not count. */
+/** Sums up the queues; undefined if no event waits. Events that have ended, and only stay for late listeners, do not count. */
 export function backlogOf(
   queues: Iterable<AgentQueue>,
   { fill, nowMs, nameOf, ...facts }: BacklogFacts,
@@ -23,7 +23,7 @@ export function backlogOf(
   let oldest: Place | undefined;
   let failure: Place | undefined;
   for (const queue of queues) {
-    const places = placesIn(queue, facts.hasListener).filter(({ index }) => index < queue.end);
+    const places = placesIn(queue).filter(({ index }) => index < queue.end);
     if (places.length === 0) continue;
     agents++;
     waiting += queue.end - Math.min(...places.map(({ index }) => index));
@@ -50,9 +50,10 @@ export function backlogOf(
   };
 }
 
-function placesIn(queue: AgentQueue, hasListener: boolean): readonly Place[] {
-  if (hasListener || !queue.isHeld) return queue.lines;
-  return [{ queue, index: queue.first, emittedMs: queue.openedMs, error: undefined }];
+function placesIn(queue: AgentQueue): readonly Place[] {
+  if (queue.missingListeners === 0) return queue.lines;
+  const missing = { queue, index: queue.endedUpTo, emittedMs: queue.openedMs, error: undefined };
+  return [missing, ...queue.lines];
 }
 
 function older(known: Place | undefined, place: Place): Place {

@@ -1,6 +1,7 @@
 /**
  * An event of `ctx.emit` has one form on a lane, in the journal and in the backlog: its EVENT frame. There `operation` is its
- * origin in the journal, or 0 if the journal lacks it, and `release` is its agent's sector plus one.
+ * origin in the journal, or 0 if the journal lacks it, `release` is its agent's sector plus one, and `deadlineMs` is the number
+ * of listeners that the app had when it was emitted.
  */
 import type { CutEvent } from "../../api/mesh/cut.ts";
 import { embargoUntil, endOfEmbargo, MAX_AHEAD_MS, NO_EMBARGO } from "../../mailbox/embargo.ts";
@@ -16,6 +17,11 @@ export const NO_SECTOR = -1;
 /** The sector that the event at `word` moves with, from 0, or {@link NO_SECTOR}. */
 export function sectorOfEvent({ doubles }: FrameMemory, word: number): number {
   return Frame.release(doubles, word) - 1;
+}
+
+/** The number of listeners that the app had when the event at `word` was emitted. */
+export function listenersOfEvent({ doubles }: FrameMemory, word: number): number {
+  return Frame.deadlineMs(doubles, word);
 }
 
 /** The `release` of an event of this sector. */
@@ -39,12 +45,13 @@ export function cutEventAt(memory: FrameMemory, word: number, nowMs: number): Cu
     sector: sectorOfEvent(memory, word),
     ageMs: nowMs - createdMs,
     heldMs: embargo === NO_EMBARGO ? 0 : Math.max(0, endOfEmbargo(embargo, createdMs) - nowMs),
+    listeners: listenersOfEvent(memory, word),
   };
 }
 
 /** The frame of a repeated event, at word 0 of a new buffer. `nowMs` is a time of the mesh clock. */
 export function frameOfEvent(event: CutEvent & MessageName, nowMs: number): FrameMemory {
-  const { bytes, sector, ageMs, heldMs, origin, sequence } = event;
+  const { bytes, sector, ageMs, heldMs, listeners, origin, sequence } = event;
   const length = FRAME_BYTES + bytes.length;
   const memory = entryMemory(new ArrayBuffer(entryRoom(length)));
   const isHeld = heldMs > 0;
@@ -58,7 +65,7 @@ export function frameOfEvent(event: CutEvent & MessageName, nowMs: number): Fram
     sequence,
     // An embargo is read relative to this time.
     createdMs: isHeld ? nowMs : nowMs - ageMs,
-    deadlineMs: 0,
+    deadlineMs: listeners,
     release: sectorField(sector),
     payload: bytes.length,
     hash: isHeld ? embargoUntil(nowMs + Math.min(heldMs, MAX_AHEAD_MS)) : NO_EMBARGO,

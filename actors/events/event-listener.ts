@@ -1,5 +1,4 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import { isAsyncFunction } from "node:util/types";
 import { ACCEPTED, DROPPED, REJECTED } from "../../api/actor/receipt.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
@@ -24,7 +23,7 @@ export class ListenerCall {
   }
 }
 
-/** The call of an `async` listener to which the running code belongs. */
+/** The call to which the running code belongs, unless its listener has been synchronous so far. */
 const asyncCalls = new AsyncLocalStorage<ListenerCall>();
 
 /** A function that the app has given to `mesh.on("emit")`. */
@@ -32,7 +31,8 @@ export class EventListener {
   readonly callback: EmitListener;
   readonly retries: RetryPacer;
   isRemoved = false;
-  readonly #isAsync: boolean;
+  /** Whether it has ever returned a promise; undefined before its first call. Following a call costs more than a synchronous one. */
+  #isAsync: boolean | undefined;
   /** Made ahead, so that a call which succeeds at once allocates nothing. */
   #nextCall: ListenerCall = new ListenerCall(this);
   #isRunning = false;
@@ -40,28 +40,27 @@ export class EventListener {
   constructor(callback: EmitListener, later: Scheduler) {
     this.callback = callback;
     this.retries = new RetryPacer(later);
-    this.#isAsync = isAsyncFunction(callback);
   }
 
   /** Calls the function. Undefined if it has succeeded at once. */
   invoke(event: EmittedEvent): ListenerCall | undefined {
     const { callback } = this;
     const call = this.#nextCall;
+    const isFollowed = this.#isAsync !== false;
     this.#isRunning = true;
     try {
-      const result = this.#isAsync ? asyncCalls.run(call, callback, event) : callback(event);
+      const result = isFollowed ? asyncCalls.run(call, callback, event) : callback(event);
       if (isPending(result)) call.result = result;
-      else if (isRefusal(result)) call.result = Promise.resolve(result);
+      this.#isAsync ||= call.result !== undefined;
+      if (isRefusal(result)) call.result = Promise.resolve(result);
     } catch (error) {
       call.result = Promise.reject(error);
     }
     this.#isRunning = false;
-    if (call.result === undefined) {
-      call.isStopping = false;
-      return undefined;
-    }
-    this.#nextCall = new ListenerCall(this);
-    return call;
+    // The work that a followed call has begun keeps that call, so it cannot be used again.
+    if (isFollowed || call.result !== undefined) this.#nextCall = new ListenerCall(this);
+    else call.isStopping = false;
+    return call.result === undefined ? undefined : call;
   }
 
   /** If the running code is a call of this listener, it counts as finished. Otherwise it and the stop would await each other. */

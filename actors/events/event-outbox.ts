@@ -13,8 +13,9 @@ import type { AgentQueue } from "./agent-queue.ts";
 import { AgentQueues } from "./agent-queues.ts";
 import { backlogOf } from "./backlog-status.ts";
 import { decodeEvent } from "./decode-event.ts";
+import { listenersOfEvent } from "./event-frame.ts";
 import { EventListener, type ListenerCall } from "./event-listener.ts";
-import type { EventSpool, SpooledEvent } from "./event-spool.ts";
+import type { EventSpool } from "./event-spool.ts";
 import { FutureListeners } from "./future-listeners.ts";
 import { LineScheduler } from "./line-scheduler.ts";
 import {
@@ -85,6 +86,7 @@ export class EventOutbox implements LineHost {
 
   #add(listener: EventListener): void {
     this.#listeners = [...this.#listeners, listener];
+    this.queues.publishListeners(this.#listeners.length);
     for (const queue of this.queues.byAgent.values())
       if (queue.isHeld)
         this.advanceSoon(new ListenerLine(this, listener, queue, queue.first, queue.openedMs));
@@ -96,6 +98,7 @@ export class EventOutbox implements LineHost {
     if (listener.isRemoved) return;
     listener.isRemoved = true;
     this.#listeners = this.#listeners.filter((each) => each !== listener);
+    this.queues.publishListeners(this.#listeners.length);
     for (const queue of this.queues.byAgent.values()) queue.lineOf(listener)?.retire();
     this.#publishFill();
   }
@@ -139,7 +142,7 @@ export class EventOutbox implements LineHost {
     const queue = this.#append(memory, word, event);
     const emittedMs = Frame.createdMs(memory.doubles, word);
     if (recipient?.isRemoved === false) queue.restrictNewest(recipient);
-    else this.#future.hold(queue, this.#listeners.length > 0);
+    else this.#future.hold(queue, listenersOfEvent(memory, word), this.hasListeners);
     for (const listener of this.#listeners)
       if (queue.lineOf(listener) === undefined)
         this.advanceSoon(new ListenerLine(this, listener, queue, queue.end - 1, emittedMs));
@@ -284,18 +287,6 @@ export class EventOutbox implements LineHost {
     return false;
   }
 
-  /** The index of a queue's oldest event that a listener has not finished, or that none has got. */
-  unfinishedFrom(queue: AgentQueue): number {
-    return this.hasListeners ? queue.unfinishedFrom : queue.first;
-  }
-
-  /** Removes a queue, and returns its unfinished events. They stay in the spool and in the journal. */
-  takeOut(queue: AgentQueue): SpooledEvent[] {
-    queue.isHeld = !this.hasListeners;
-    this.queues.trim(queue);
-    return this.queues.takeOut(queue);
-  }
-
   /** The listeners' open calls. */
   *openCalls(): Iterable<{ readonly agent: string; readonly startedMs: number }> {
     for (const { queue, callStartedMs: startedMs } of this.#lines())
@@ -305,7 +296,6 @@ export class EventOutbox implements LineHost {
   /** At a graceful stop: journals what waits for a listener, and what arrives from now on. */
   storeAll(): void {
     this.#isStopping = true;
-    this.#future.end();
     for (const queue of this.queues.byAgent.values())
       if (queue.lines.length > 0) this.queues.store(queue);
   }
@@ -321,8 +311,8 @@ export class EventOutbox implements LineHost {
     this.queues.byAgent.clear();
   }
 
-  #logDropped({ agent, first, end, lines }: AgentQueue): void {
-    for (let index = first; index < end; index++)
+  #logDropped({ agent, unfinishedFrom, end, lines }: AgentQueue): void {
+    for (let index = unfinishedFrom; index < end; index++)
       if (lines.length === 0) this.#future.noteDropped(agent);
       else this.#thread.drops.note(LOST, agent);
   }

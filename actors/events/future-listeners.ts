@@ -22,6 +22,7 @@ const UNHEARD =
 /**
  * Holds queues for the listeners that the app has yet to add. Agents start before it can listen, so the first listener gets
  * their events. Listeners have no identity, so any of those that follow a start may be the one that a repeated event is for.
+ * But an event knows their number, so it ends as soon as that many have finished it. A short run then does not repeat it again.
  */
 export class FutureListeners {
   readonly #thread: ThreadContext;
@@ -31,6 +32,8 @@ export class FutureListeners {
   /** The queues with repeated events. Undefined once the time for late listeners is over. */
   #repeated: Set<AgentQueue> | undefined = new Set();
   #hasHadListener = false;
+  /** The listeners that have been added since the start. */
+  #added = 0;
   #unheardBytes = 0;
   #unheardTicks = 0;
 
@@ -43,20 +46,22 @@ export class FutureListeners {
 
   /** Call when the mesh has started. */
   begin(): void {
-    this.#later(LATE_LISTENER_MS, () => this.end());
+    this.#later(LATE_LISTENER_MS, () => this.#end());
   }
 
   /** Ends the time for late listeners. */
-  end(): void {
+  #end(): void {
     const repeated = this.#repeated ?? [];
     this.#repeated = undefined;
     if (this.#hasHadListener) for (const queue of repeated) this.#release(queue);
   }
 
-  /** Call for a queue that has got a repeated event. */
-  hold(queue: AgentQueue, hasListeners: boolean): void {
-    this.#repeated?.add(queue);
-    queue.isHeld ||= this.#repeated !== undefined || !hasListeners;
+  /** Call for a queue that has got a repeated event, which was emitted while the app had `listeners`. */
+  hold(queue: AgentQueue, listeners: number, hasListeners: boolean): void {
+    if (!hasListeners) awaitListeners(queue, 1);
+    if (this.#repeated === undefined) return;
+    this.#repeated.add(queue);
+    awaitListeners(queue, listeners - this.#added);
   }
 
   /** Keeps or drops a new event while the app has no listener. `queue` is that of its agent, if there is one. */
@@ -72,7 +77,7 @@ export class FutureListeners {
     const isExpected = !this.#hasHadListener || queue?.isHeld === true;
     if (isExpected && keptBytes + length <= MAX_UNHEARD_BYTES) {
       this.#unheardBytes += length;
-      this.#queues.append(memory, word, event).isHeld = true;
+      awaitListeners(this.#queues.append(memory, word, event), 1);
       return;
     }
     this.noteDropped(event.agent);
@@ -85,6 +90,9 @@ export class FutureListeners {
 
   /** Call when a listener has got its lines. */
   onListener(): void {
+    this.#added++;
+    for (const queue of this.#queues.byAgent.values())
+      if (queue.missingListeners > 0) queue.missingListeners--;
     // Not at once, so that the listeners that the app adds together all get the events.
     queueMicrotask(() => {
       this.#hasHadListener = true;
@@ -94,15 +102,30 @@ export class FutureListeners {
   }
 
   #release(queue: AgentQueue): void {
-    if (this.#queues.byAgent.get(queue.agent) !== queue) return;
     queue.isHeld = false;
+    queue.missingListeners = 0;
     this.#queues.trim(queue);
+  }
+
+  /** Events that have ended must not fill the backlog, or turns would be refused although no event waits. */
+  #makeRoom(): void {
+    for (const queue of this.#repeated ?? []) {
+      if (queue.missingListeners > 0 || queue.first === queue.endedUpTo) continue;
+      this.#repeated?.delete(queue);
+      this.#release(queue);
+    }
   }
 
   /** Call about once a second. */
   tick(): void {
+    if (this.#queues.fill >= 1) this.#makeRoom();
     const [agent] = this.#hasHadListener ? [] : this.#queues.byAgent.keys();
     if (agent !== undefined && ++this.#unheardTicks === UNHEARD_TICKS)
       this.#thread.ports.log.warn({ actor: agent }, NO_LISTENER);
   }
+}
+
+function awaitListeners(queue: AgentQueue, count: number): void {
+  queue.isHeld = true;
+  queue.missingListeners = Math.max(queue.missingListeners, count);
 }

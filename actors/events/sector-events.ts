@@ -23,11 +23,11 @@ export interface MovedEvent extends Omit<CutEvent, "bytes"> {
 
 /** Decodes an event for another node. Throws if it is damaged. */
 export function movedEvent(
-  { bytes, sector, ageMs, heldMs }: CutEvent,
+  { bytes, sector, ageMs, heldMs, listeners }: CutEvent,
   codec: PayloadCodec,
 ): MovedEvent {
   const event = codec.decodeBytes(bytes) as EmittedEvent;
-  return { event, length: bytes.length, sector, ageMs, heldMs };
+  return { event, length: bytes.length, sector, ageMs, heldMs, listeners };
 }
 
 /** The collaborators of {@link SectorEvents}. */
@@ -167,7 +167,7 @@ export class SectorEvents {
     const { outbox } = this.#parts;
     for (const queue of outbox.queues.byAgent.values()) {
       if (queue.sector !== sector) continue;
-      for (const spooled of outbox.takeOut(queue))
+      for (const spooled of outbox.queues.takeOut(queue))
         getOrCreate(this.#aside, sector, Array).push(spooled);
     }
   }

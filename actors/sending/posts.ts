@@ -1,6 +1,7 @@
 import type { WordMemory } from "../../mailbox/copy.ts";
 import { answerPriority, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import { copyHeader, emptyHeader, type Header, urgency } from "../../mailbox/header.ts";
+import { CONTROL_LISTENERS_F64 } from "../../mailbox/layout.ts";
 import { sectorField } from "../events/event-frame.ts";
 import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
@@ -250,7 +251,9 @@ export class Posts {
   ): void {
     const header = this.#header;
     const { codec, view } = this.#thread;
-    this.#frames.address(header, FrameKind.EVENT, agent, view.topology.orchestrator, 1, 0, 0);
+    const { orchestrator } = view.topology;
+    const listeners = view.threadDoubles[0][CONTROL_LISTENERS_F64];
+    this.#frames.address(header, FrameKind.EVENT, agent, orchestrator, 1, 0, listeners);
     header.flags = flags;
     header.release = sectorField(sector);
     header.payload = length;

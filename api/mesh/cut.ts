@@ -159,6 +159,8 @@ export interface CutEvent {
   readonly ageMs: number;
   /** If an act has emitted it ahead of T: the time that is left until T, ms. Otherwise 0. */
   readonly heldMs: number;
+  /** The number of listeners that the app had when it was emitted. */
+  readonly listeners: number;
 }
 
 /** One sector's part of an operation. */

@@ -167,7 +167,7 @@ export class EventDelivery {
     const row = indexOfAddress(topology, event.agent);
     const home = row < 0 ? NO_SECTOR : sectorOf(topology, row);
     const sector = this.sectors?.isHere(home) === false ? NO_SECTOR : home;
-    const frame = this.#journal({ event, sector, ageMs: 0, heldMs: 0 });
+    const frame = this.#journal({ event, sector, ageMs: 0, heldMs: 0, listeners: 1 });
     this.outbox.repeat(frame, 0, event, this.#failedListeners.get(record));
     if (journal !== undefined)
       await new Promise<void>((resolve, reject) => journal.events.whenWritten(resolve, reject));
@@ -178,7 +178,7 @@ export class EventDelivery {
   snapshot(nowMs: number): CutEvent[] {
     const events: CutEvent[] = [];
     for (const queue of this.outbox.queues.byAgent.values())
-      for (let index = this.outbox.unfinishedFrom(queue); index < queue.end; index++)
+      for (let index = queue.unfinishedFrom; index < queue.end; index++)
         events.push(cutEventAt(this.#spool.read(queue.at(index)), 0, nowMs));
     for (const early of this.#embargoed.lists)
       for (const { memory, word } of early) events.push(cutEventAt(memory, word, nowMs));

@@ -79,7 +79,7 @@ const RESOURCE_BYTES = 36;
 /** Header size of a message; its payload follows. */
 const MESSAGE_BYTES = 44;
 /** Header size of an event. */
-const EVENT_BYTES = 24;
+const EVENT_BYTES = 28;
 /** Message flags. */
 const REDELIVERED = 1;
 const NAMED = 2;
@@ -265,16 +265,17 @@ function encodeSnapshot({ agent, bytes }: CutSnapshot, section: Buffer, at: numb
   section.set(bytes, at + SNAPSHOT_BYTES);
 }
 
-/* An event: sector (i32); age and time until T (f64); length (u32); and its encoded bytes. */
+/* An event: sector (i32); age and time until T (f64); listeners and length (u32); and its encoded bytes. */
 function encodeEvent(
-  { sector, ageMs, heldMs, bytes }: CutEvent,
+  { sector, ageMs, heldMs, listeners, bytes }: CutEvent,
   section: Buffer,
   at: number,
 ): void {
   section.writeInt32LE(sector, at);
   section.writeDoubleLE(ageMs, at + 4);
   section.writeDoubleLE(heldMs, at + 12);
-  section.writeUInt32LE(bytes.length, at + 20);
+  section.writeUInt32LE(listeners, at + 20);
+  section.writeUInt32LE(bytes.length, at + 24);
   section.set(bytes, at + EVENT_BYTES);
 }
 
@@ -284,6 +285,7 @@ function decodeEvent(section: Buffer, at: number, length: number): CutEvent {
     sector: section.readInt32LE(at),
     ageMs: section.readDoubleLE(at + 4),
     heldMs: section.readDoubleLE(at + 12),
+    listeners: section.readUInt32LE(at + 20),
   };
 }
 

@@ -33,6 +33,7 @@ import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { countsOfHeld } from "../freeze/cut-counts.ts";
 import { withChildRows } from "../freeze/cut-rows.ts";
 import { movedAgenda } from "./moved-agenda.ts";
+import { EventMover } from "./moved-events.ts";
 import { movedGuards } from "./moved-guards.ts";
 
 /** A snapshot in a changed tree. */
@@ -103,9 +104,10 @@ export function moveCut(cut: Cut, { to, changes, nameOf }: MoveTarget): MovedCut
   const messages = cut.messages
     .filter(({ kind, target }) => kind !== "signal" && target < from.spawnBase && !isGone(target))
     .map((message) => withOrigin(readdress(message), message, move, senders));
+  const events = new EventMover(cut, move);
   const deadLetters = (cut.deadLetters ?? [])
     .filter(({ target }) => !isGone(target))
-    .map(readdress);
+    .map((letter) => events.letter(readdress(letter)));
   const { lifted, ...guards } = movedGuards(cut, move);
   const { agenda, dropped } = movedAgenda(cut, move, changes?.renamed);
   const moved = withChildRows({
@@ -116,6 +118,7 @@ export function moveCut(cut: Cut, { to, changes, nameOf }: MoveTarget): MovedCut
     snapshots,
     messages,
     deadLetters,
+    ...(cut.events && { events: cut.events.map((event) => events.event(event)) }),
     belongings: sends.flatMap((send) =>
       rows.has(send.agent) ? [{ ...send, agent: rows.get(send.agent) as number }] : [],
     ),

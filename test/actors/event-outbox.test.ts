@@ -319,6 +319,67 @@ describe("restarts", () => {
     expect([first.levels, late.levels, tooLate.levels]).toEqual([[1, 2], [1, 2], []]);
   });
 
+  test.each(["crash", "redeploy"])(
+    "a %s soon after a start repeats no finished event",
+    async (how) => {
+      const mesh = await meshOf();
+      const dimmer = dimmerOn(mesh, true);
+      await setLevels(mesh, 1);
+      dimmer.isDown = false;
+      for (let start = 0; start < 3; start++) {
+        await mesh[start === 0 ? "crash" : how]();
+        await mesh.advance(3000);
+      }
+      expect(dimmer.levels).toEqual([1]);
+    },
+  );
+
+  test("an event outlasts stops and is in a snapshot until as many listeners have come as it had", async () => {
+    const mesh = await meshOf();
+    const log = dimmerOn(mesh);
+    const first = dimmerOn(mesh, true);
+    await setLevels(mesh, 1);
+    await mesh.advance(3000);
+    // A test mesh adds its listeners again at each start, so this one has to go while the mesh is down.
+    const crash = mesh.crash({ downMs: 1000 });
+    first.off();
+    await crash;
+    await mesh.advance(3000);
+    expect(mesh.status().events).toMatchObject({ waiting: 1, failing: 0 });
+    expect((await mesh.liveCut()).cut.events).toMatchObject([{ listeners: 2 }]);
+    await mesh.redeploy();
+    const late = dimmerOn(mesh);
+    await mesh.advance(3000);
+    await mesh.crash();
+    expect([log.levels, late.levels, mesh.status().events]).toEqual([[1, 1, 1], [1], undefined]);
+  });
+
+  test("events and their letters follow a renamed role, and those of a removed agent arrive too", async () => {
+    const mesh = await meshOf();
+    const calls = [];
+    let isDown = true;
+    mesh.on("emit", ({ agent, value }) => {
+      if (value === 0) return refuse("INVALID");
+      if (isDown) throw DOWN;
+      calls.push(`${agent} ${value}`);
+    });
+    await setLevels(mesh, 0, 1, 2);
+    await mesh.ask(TWO, 9);
+    await mesh.redeploy({
+      agent: { light: lamp },
+      tree: { hall: { agents: { light: ["1"] } } },
+      treeChanges: { renamed: { lamp: "light" }, removed: [TWO] },
+    });
+    await mesh.ask("hall/light-1", 3);
+    isDown = false;
+    await mesh.advance(MINUTE);
+    expect(calls.filter((call) => call !== `${TWO} 9`)).toEqual(
+      [1, 2, 3].map((level) => `hall/light-1 ${level}`),
+    );
+    expect(calls).toContain(`${TWO} 9`);
+    expect(mesh.deadLetters.list()).toMatchObject([{ target: "hall/light-1" }]);
+  });
+
   test("a stop waits for a working listener, and not for one that fails", async () => {
     const mesh = await meshOf(2, { realWaitMs: 60_000 });
     const written = [];

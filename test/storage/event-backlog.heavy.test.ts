@@ -67,6 +67,22 @@ test("a full backlog refuses the turns of its agents only, and loses nothing", a
   expect((await mesh.ask(ONE, { count: 1 }, LONG)).value).toBe(accepted + 1);
 }, 300_000);
 
+test("after a start from a full backlog, turns are accepted as soon as it has been delivered", async () => {
+  const first = await start();
+  webhookOn(first, true);
+  const emit = (mesh) => mesh.ask(ONE, { count: 20, padding: 50_000 }, LONG);
+  while (!first.status().events?.isFull) await emit(first);
+  const { cut } = await first.liveCut();
+  await first.stop();
+  await using mesh = await start({ from: cut });
+  const webhook = webhookOn(mesh, true);
+  await until("a failure", () => mesh.status().events?.failing === 1, 120_000);
+  webhook.isDown = false;
+  await until("the backlog", () => mesh.status().events === undefined, 120_000);
+  await emit(mesh);
+  expect(webhook.gaps).toEqual([]);
+}, 300_000);
+
 test("while their dead letters are full, refused events stay in the backlog", async () => {
   await using mesh = await start();
   mesh.on("emit", () => Promise.reject(refuse("INVALID")));
@@ -113,6 +129,7 @@ test("a stop without a data directory counts the events that it drops", async ()
 test.each([
   ["at once", (stop) => () => stop()],
   ["after an await", (stop) => async () => stop(await sleep(1))],
+  ["in a `then`", (stop) => () => sleep(1).then(stop)],
 ])("a listener that stops the mesh %s has finished its event", async (_, listenerOf) => {
   const dataDir = temporaryDirectory();
   const first = await start({ dataDir });

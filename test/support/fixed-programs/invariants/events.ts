@@ -17,7 +17,11 @@ const isFinished = ({ end }: ListenerCall): boolean =>
 /** Whether a fault between two calls has made the events start again: in another process, or after their sector has moved. */
 function isRestarted(history: History, before: ListenerCall, call: ListenerCall): boolean {
   if (before.host !== call.host) return true;
-  return history.program.hasNodes && history.faultsAround(call, [...LOSSES, "stop"]).length > 0;
+  if (!history.program.hasNodes) return false;
+  const faultsAround = (entry) => history.faultsAround(entry, [...LOSSES, "stop"]);
+  // A call may stay open while its sector leaves and returns.
+  const isDuringBefore = ({ seq }) => seq > before.seq && !(seq > before.end?.seq);
+  return faultsAround(call).length > 0 || faultsAround(before).some(isDuringBefore);
 }
 
 export const eventsInOrder: Invariant = {
