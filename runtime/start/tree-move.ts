@@ -63,14 +63,10 @@ export function moveDirectory(
     try {
       threats = threatStore.read();
       const recovered = journal.recover();
-      const cut = snapshotToMove(
-        recovered,
-        from,
-        { topology: to, predictor },
-        systemClock.dateMs(),
-      );
+      const dateMs = systemClock.dateMs();
+      const cut = snapshotToMove(recovered, from, { topology: to, predictor }, dateMs);
       moved = moveSnapshot(cut, to, options);
-      entries = moveEntries(recovered, moved.cut);
+      entries = moveEntries(recovered, moved.cut, dateMs);
       const resetKeys = await prepareKeys(dataDir, moved.move);
       if (!recovered.live.isEmpty || store !== undefined)
         backup = await backUp(dataDir, cut, store);

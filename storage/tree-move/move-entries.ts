@@ -1,15 +1,15 @@
 import type { Cut, CutMessage } from "../../api/mesh/cut.ts";
 import { closedEntry, doneEntry, endedEntry, openedEntry } from "../../mailbox/journal-entry.ts";
 import { recordOfRoutes } from "../../operations/orchestrator/operation-record.ts";
-import type { RecoveredJournal } from "../journal/journal-recovery.ts";
+import type { RecoveredJournal, StoredEvent } from "../journal/journal-recovery.ts";
 import { entriesOfLetter, frameOfMessage } from "../journal/letter-entries.ts";
-import { stateEntry } from "../journal/seed-entries.ts";
+import { eventEntries, stateEntry } from "../journal/seed-entries.ts";
 
 /**
  * The entries that replace a journal's live ones by those of `moved`, which is its cut in a changed tree. A message keeps
- * its id, so the records of what its unfinished turn has sent stay valid.
+ * its id, so the records of what its unfinished turn has sent stay valid. `dateMs` is when the cut was made, ms since the epoch.
  */
-export function moveEntries({ live }: RecoveredJournal, moved: Cut): Uint8Array[] {
+export function moveEntries({ live }: RecoveredJournal, moved: Cut, dateMs: number): Uint8Array[] {
   const kept = new Set(moved.messages.map(({ origin, sequence }) => `${origin} ${sequence}`));
   const entries = Array.from(live.states.keys(), endedEntry);
   // Their windows have passed, and their maps of agents would not fit the new tree.
@@ -32,5 +32,7 @@ export function moveEntries({ live }: RecoveredJournal, moved: Cut): Uint8Array[
     const deadlineMs = leftMs === Number.POSITIVE_INFINITY ? 0 : leftMs;
     entries.push(frameOfMessage({ ...message, origin }, deadlineMs));
   }
-  return [...entries, ...(moved.deadLetters ?? []).flatMap(entriesOfLetter)];
+  // The events of a journal's cut have their ids, so these replace them.
+  const events = eventEntries((moved.events ?? []) as StoredEvent[], dateMs);
+  return [...entries, ...events, ...(moved.deadLetters ?? []).flatMap(entriesOfLetter)];
 }

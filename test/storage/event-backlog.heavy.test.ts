@@ -116,6 +116,25 @@ test("a frozen file has the events of the states in it, and a start from it stor
   expect([webhook.count, webhook.gaps]).toEqual([10_003, []]);
 }, 300_000);
 
+test("the events in a data directory follow their agent's new name, and stay ahead of its later ones", async () => {
+  const dataDir = temporaryDirectory();
+  const first = await start({ dataDir });
+  webhookOn(first, true);
+  await first.ask(ONE, { count: 3 }, LONG);
+  await first.stop();
+  const renamed = {
+    dataDir,
+    tree: { plant: { agents: { counter: 2 } } },
+    treeChanges: { renamed: { site: "plant" } },
+  };
+  await (await start(renamed)).stop();
+  await using mesh = await start(renamed);
+  await mesh.ask("plant/counter-1", { count: 1 }, LONG);
+  const webhook = webhookOn(mesh);
+  await until("all events", () => webhook.count === 4, 120_000);
+  expect([[...webhook.last], webhook.gaps]).toEqual([[["plant/counter-1", 4]], []]);
+});
+
 test("a stop without a data directory counts the events that it drops", async () => {
   const mesh = await start({ log: "warn" });
   webhookOn(mesh, true);
