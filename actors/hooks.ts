@@ -352,6 +352,8 @@ export interface EventJournalHooks {
   readonly fill: number;
   /** Journals an EVENT frame. It replaces one of the same name. */
   keep(frame: Uint8Array): void;
+  /** Like `keep`, for events that may have ended already. Each frame is read when there is room for it. */
+  keepAgain(frames: Iterator<Uint8Array>): void;
   /** Ends an event, whose listeners have finished. */
   end(origin: number, sequence: number): void;
   /** Requests a write, and calls `then` when all of that is on disk. Without `fail`, it waits for a failing disk. */

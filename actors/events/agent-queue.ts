@@ -32,6 +32,10 @@ export class AgentQueue {
   isBehind = false;
   /** The events from this index on wait for the disk: see `EventOutbox`. */
   writtenUpTo = 0;
+  /** The number of listeners since a further one was added, which then holds for all of its events; otherwise 0. */
+  listeners = 0;
+  /** How often its events have been stored again for such a listener. An earlier write does not have them. */
+  reopenings = 0;
   /** The events stay for the listeners that may yet be added. */
   isHeld = false;
   /** How many of those are known to be missing. No event ends before they have come. */

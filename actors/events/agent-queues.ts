@@ -7,7 +7,12 @@ import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { EventJournalHooks, Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { AgentQueue } from "./agent-queue.ts";
-import { bytesOfFrame, sectorOfEvent } from "./event-frame.ts";
+import {
+  bytesOfFrame,
+  listenersOfEvent,
+  sectorOfEvent,
+  setListenersOfEvent,
+} from "./event-frame.ts";
 import type { EventSpool, SpooledEvent } from "./event-spool.ts";
 
 /**
@@ -52,10 +57,10 @@ export class AgentQueues {
 
   /** Calls `then` when the queue's present events need wait no longer. */
   whenWritten(queue: AgentQueue, then: () => void): void {
-    const { end, row } = queue;
+    const { end, row, reopenings } = queue;
     if (row >= 0) this.#hasUnwrittenEnd[row] = 0;
     this.#journal?.whenWritten(() => {
-      queue.writtenUpTo = Math.max(queue.writtenUpTo, end);
+      if (queue.reopenings === reopenings) queue.writtenUpTo = Math.max(queue.writtenUpTo, end);
       then();
     });
   }
@@ -68,8 +73,8 @@ export class AgentQueues {
     const event = this.#spool.put(memory, word);
     queue.sector = Math.max(queue.sector, sectorOfEvent(memory, word));
     if (isJournaled) this.store(queue);
-    else if (queue.isStored) this.#keep(event);
     queue.push(event);
+    if (queue.isStored && !isJournaled) this.#keep(queue, queue.end - 1);
     return queue;
   }
 
@@ -86,11 +91,35 @@ export class AgentQueues {
   store(queue: AgentQueue): void {
     if (queue.isStored || this.#journal === undefined) return;
     queue.isStored = true;
-    for (let index = queue.endedUpTo; index < queue.end; index++) this.#keep(queue.at(index));
+    for (let index = queue.endedUpTo; index < queue.end; index++) this.#keep(queue, index);
   }
 
-  #keep(event: SpooledEvent): void {
-    this.#journal?.keep(bytesOfFrame(this.#spool.read(event), 0));
+  #keep(queue: AgentQueue, index: number): void {
+    this.#journal?.keep(bytesOfFrame(this.frameAt(queue, index), 0));
+  }
+
+  /** The frame of a queue's event, as from `EventSpool.read`. */
+  frameAt(queue: AgentQueue, index: number): FrameMemory {
+    const memory = this.#spool.read(queue.at(index));
+    if (queue.listeners > listenersOfEvent(memory, 0))
+      setListenersOfEvent(memory, 0, queue.listeners);
+    return memory;
+  }
+
+  /** Call before a held queue's events go to one more listener than they had. Even those that have ended are stored for it. */
+  reopen(queue: AgentQueue, listeners: number): void {
+    queue.listeners = listeners;
+    queue.endedUpTo = queue.first;
+    if (!queue.isStored) return;
+    this.#journal?.keepAgain(this.#unendedFrames(queue, queue.end));
+    queue.writtenUpTo = queue.first;
+    queue.reopenings++;
+  }
+
+  *#unendedFrames(queue: AgentQueue, end: number): Iterator<Uint8Array> {
+    for (let index = queue.first; index < end; index++)
+      if (index >= queue.endedUpTo && this.byAgent.get(queue.agent) === queue)
+        yield bytesOfFrame(this.frameAt(queue, index), 0);
   }
 
   markBehind(queue: AgentQueue): void {

@@ -24,6 +24,11 @@ export function listenersOfEvent({ doubles }: FrameMemory, word: number): number
   return Frame.deadlineMs(doubles, word);
 }
 
+/** Writes {@link listenersOfEvent}. */
+export function setListenersOfEvent({ doubles }: FrameMemory, word: number, count: number): void {
+  Frame.setDeadlineMs(doubles, word, count);
+}
+
 /** The `release` of an event of this sector. */
 export function sectorField(sector: number): number {
   return sector + 1;

@@ -87,9 +87,12 @@ export class EventOutbox implements LineHost {
   #add(listener: EventListener): void {
     this.#listeners = [...this.#listeners, listener];
     this.queues.publishListeners(this.#listeners.length);
-    for (const queue of this.queues.byAgent.values())
-      if (queue.isHeld)
-        this.advanceSoon(new ListenerLine(this, listener, queue, queue.first, queue.openedMs));
+    for (const queue of this.queues.byAgent.values()) {
+      if (!queue.isHeld) continue;
+      if (queue.missingListeners === 0 || queue.endedUpTo > queue.first)
+        this.queues.reopen(queue, this.#listeners.length);
+      this.advanceSoon(new ListenerLine(this, listener, queue, queue.first, queue.openedMs));
+    }
     this.#future.onListener();
     this.#watchQueues();
   }

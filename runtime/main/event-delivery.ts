@@ -56,7 +56,6 @@ export class EventDelivery {
   readonly sectors: SectorEvents | undefined;
   readonly #parts: EventDeliveryParts;
   readonly #thread: ThreadContext;
-  readonly #spool: EventSpool;
   readonly #embargoed: EmbargoedEffects<EarlyEvent>;
   readonly #copies = new FrameCopies();
   /** The listener that has failed on each dead letter of this process. */
@@ -67,7 +66,6 @@ export class EventDelivery {
     const spool = new EventSpool(thread, file);
     this.#parts = parts;
     this.#thread = thread;
-    this.#spool = spool;
     this.#embargoed = new EmbargoedEffects(thread, (events) => this.#release(events));
     const giveUp = this.#giveUp.bind(this);
     const outbox = new EventOutbox({ thread, hooks, spool, later, giveUp });
@@ -179,7 +177,7 @@ export class EventDelivery {
     const events: CutEvent[] = [];
     for (const queue of this.outbox.queues.byAgent.values())
       for (let index = queue.unfinishedFrom; index < queue.end; index++)
-        events.push(cutEventAt(this.#spool.read(queue.at(index)), 0, nowMs));
+        events.push(cutEventAt(this.outbox.queues.frameAt(queue, index), 0, nowMs));
     for (const early of this.#embargoed.lists)
       for (const { memory, word } of early) events.push(cutEventAt(memory, word, nowMs));
     return events;

@@ -22,6 +22,8 @@ export class EventEntries implements EventJournalHooks {
   readonly #ports: EventEntriesPorts;
   readonly #frames = new Fifo<Uint8Array>();
   #frameBytes = 0;
+  /** Frames that have to follow the ends, because their own may be among those. */
+  readonly #keptAgain = new Fifo<Iterator<Uint8Array>>();
   /** An array of doubles from the start, because a change of its kind would discard optimized code. */
   readonly #ends: number[] = [0.5].slice(1);
   readonly #waiters: Parameters<EventEntriesPorts["onDisk"]>[] = [];
@@ -36,7 +38,11 @@ export class EventEntries implements EventJournalHooks {
 
   /** Whether something waits for room in the ring, or for the next commit. */
   get isWaiting(): boolean {
-    return this.#frames.length + this.#ends.length + this.#waiters.length > 0;
+    return this.#hasEntries || this.#waiters.length > 0;
+  }
+
+  get #hasEntries(): boolean {
+    return this.#frames.length + this.#ends.length + this.#keptAgain.length > 0;
   }
 
   keep(frame: Uint8Array): void {
@@ -44,6 +50,11 @@ export class EventEntries implements EventJournalHooks {
       this.#frames.push(frame.slice());
       this.#frameBytes += FRAME_OVERHEAD_BYTES + frame.length;
     }
+    this.#ports.wake();
+  }
+
+  keepAgain(frames: Iterator<Uint8Array>): void {
+    this.#keptAgain.push(frames);
     this.#ports.wake();
   }
 
@@ -64,7 +75,12 @@ export class EventEntries implements EventJournalHooks {
       this.#frameBytes -= FRAME_OVERHEAD_BYTES + (frames.shift() as Uint8Array).length;
     if (frames.length > 0 || hasUnwrittenLetters) return;
     this.#ports.writeEnds(this.#ends);
-    if (this.#ends.length === 0 && this.#waiters.length > 0)
+    while (this.#keptAgain.length > 0 && this.#ends.length + frames.length === 0) {
+      const next = (this.#keptAgain.at(0) as Iterator<Uint8Array>).next();
+      if (next.done) this.#keptAgain.shift();
+      else this.keep(next.value);
+    }
+    if (!this.#hasEntries && this.#waiters.length > 0)
       for (const waiter of this.#waiters.splice(0)) this.#ports.onDisk(...waiter);
   }
 

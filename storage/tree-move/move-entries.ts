@@ -1,15 +1,21 @@
+import { frameOfEvent } from "../../actors/events/event-frame.ts";
 import type { Cut, CutMessage } from "../../api/mesh/cut.ts";
 import { closedEntry, doneEntry, endedEntry, openedEntry } from "../../mailbox/journal-entry.ts";
 import { recordOfRoutes } from "../../operations/orchestrator/operation-record.ts";
 import type { RecoveredJournal, StoredEvent } from "../journal/journal-recovery.ts";
 import { entriesOfLetter, frameOfMessage } from "../journal/letter-entries.ts";
-import { eventEntries, stateEntry } from "../journal/seed-entries.ts";
+import { offsetOfOrigin } from "../journal/run-clocks.ts";
+import { stateEntry } from "../journal/seed-entries.ts";
 
 /**
  * The entries that replace a journal's live ones by those of `moved`, which is its cut in a changed tree. A message keeps
  * its id, so the records of what its unfinished turn has sent stay valid. `dateMs` is when the cut was made, ms since the epoch.
  */
-export function moveEntries({ live }: RecoveredJournal, moved: Cut, dateMs: number): Uint8Array[] {
+export function moveEntries(
+  { live, mesh }: RecoveredJournal,
+  moved: Cut,
+  dateMs: number,
+): Uint8Array[] {
   const kept = new Set(moved.messages.map(({ origin, sequence }) => `${origin} ${sequence}`));
   const entries = Array.from(live.states.keys(), endedEntry);
   // Their windows have passed, and their maps of agents would not fit the new tree.
@@ -33,6 +39,7 @@ export function moveEntries({ live }: RecoveredJournal, moved: Cut, dateMs: numb
     entries.push(frameOfMessage({ ...message, origin }, deadlineMs));
   }
   // The events of a journal's cut have their ids, so these replace them.
-  const events = eventEntries((moved.events ?? []) as StoredEvent[], dateMs);
-  return [...entries, ...events, ...(moved.deadLetters ?? []).flatMap(entriesOfLetter)];
+  for (const event of (moved.events ?? []) as StoredEvent[])
+    entries.push(frameOfEvent(event, dateMs - offsetOfOrigin(mesh, event.origin)).bytes);
+  return [...entries, ...(moved.deadLetters ?? []).flatMap(entriesOfLetter)];
 }

@@ -334,6 +334,23 @@ describe("restarts", () => {
     },
   );
 
+  test("a finished event is stored again for a further listener", async () => {
+    const mesh = await meshOf();
+    const first = dimmerOn(mesh, true);
+    await setLevels(mesh, 1);
+    first.isDown = false;
+    await mesh.crash();
+    await mesh.advance(3000);
+    const further = dimmerOn(mesh, true);
+    await mesh.advance(500);
+    expect(further.calls).toHaveLength(1);
+    expect((await mesh.liveCut()).cut.events).toMatchObject([{ listeners: 2 }]);
+    further.isDown = false;
+    await mesh.crash();
+    await mesh.advance(3000);
+    expect(further.levels).toEqual([1]);
+  });
+
   test("an event outlasts stops and is in a snapshot until as many listeners have come as it had", async () => {
     const mesh = await meshOf();
     const log = dimmerOn(mesh);
