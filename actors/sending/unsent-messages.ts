@@ -157,7 +157,7 @@ export class UnsentMessages implements TimerTarget {
     if (cell.busy) this.sendWhenWaiting(cell);
   }
 
-  /** Has the staged tells of a suspended turn leave once it really waits. */
+  /** Lets a suspended turn's staged tells leave once it really waits. */
   sendWhenWaiting(cell: AgentCell): void {
     if (this.#suspended.at(-1) === cell) return;
     this.#suspended.push(cell);

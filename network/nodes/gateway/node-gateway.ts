@@ -278,7 +278,7 @@ export class NodeGateway implements Gateway {
   }
 
   /**
-   * Whether the message is a tell of a fixed agent that has ended in a lost sector. The sector's next node reports that end to
+   * Whether the message is a tell whose fixed sender has ended in a lost sector. The sector's next node reports that end to
    * the watchers, without waiting for the tells that only this node has.
    */
   #isOvertakenByEnd(slot: number): boolean {
