@@ -135,6 +135,8 @@ export class EventOutbox implements LineHost {
       else opened.passedNewest(call);
     }
     if (queue === undefined) queues.end(memory, word, Frame.source(memory.words, word));
+    // A held queue may have no line that would report this progress.
+    else if (queue.isHeld) this.onProgress(queue);
   }
 
   /**

@@ -334,6 +334,24 @@ describe("restarts", () => {
     },
   );
 
+  test("a stop soon after a start does not repeat a new event that a synchronous listener has had", async () => {
+    const mesh = await meshOf();
+    const levels = [];
+    let isDown = true;
+    mesh.on("emit", ({ value }) => {
+      if (isDown) throw DOWN;
+      levels.push(value);
+    });
+    await setLevels(mesh, 1);
+    isDown = false;
+    await mesh.crash();
+    await mesh.advance(3000);
+    await setLevels(mesh, 2);
+    await mesh.redeploy();
+    await mesh.advance(3000);
+    expect(levels).toEqual([1, 2]);
+  });
+
   test("a finished event is stored again for a further listener", async () => {
     const mesh = await meshOf();
     const first = dimmerOn(mesh, true);
