@@ -2,8 +2,8 @@
  * A loop of tells to itself outlasts its agent's incarnation, because the mailbox does. So the tell with which `init` or
  * `restore` begins that loop is left out if an equal one from the agent already waits, one for one.
  *
- * When a sector moves to this node, what waits is still on its way. The hook's tells to its own agent, and with them the
- * agent's first turn, are then deferred until it has arrived.
+ * When a sector moves to this node, what waits is still on its way. The hook's tells to its own agent, and the agent's first
+ * turn, are then deferred until it has arrived.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { TellOptions } from "../../api/actor/context.ts";
@@ -84,13 +84,12 @@ export class StartTells {
     if (!isNamedRow(this.#parts.thread.view.topology, cell.self)) this.#deferred.set(cell, []);
   }
 
-  /** Returns the hook's state, as a promise if its tells have been deferred. */
+  /** Returns the hook's state, as a promise while its sector arrives. */
   afterDeferred(cell: AgentCell, state: unknown): unknown {
     const tells = this.#deferred.get(cell);
     if (tells === undefined) return state;
     if (state instanceof Promise) return state.then((value) => this.afterDeferred(cell, value));
     this.#deferred.delete(cell);
-    if (tells.length === 0) return state;
     return Promise.resolve(this.arrivals.whenDelivered(cell.self)).then(() => {
       for (const [message, options] of tells)
         if (cell.alive) cell.context.tell(cell.ownRef, message, options);

@@ -475,6 +475,11 @@ export class NodeGateway implements Gateway {
     }
   }
 
+  /** The number of a sector's messages that wait for the journal's copy. */
+  countUnwritten(sector: number): number {
+    return this.#held.filter((held) => held.sector === sector && held.isUnwritten).length;
+  }
+
   /** Resolves when the messages that now wait for room on a lane are on their lanes. */
   whenPlaced(): Promise<void> {
     return new Promise((resolve) =>

@@ -54,7 +54,8 @@ async function takeOver(
 
 test("no agent starts before its worker has loaded its state, however often the worker is replaced", async () => {
   const { config, isHere } = await takeOver((updateConfig) => (updateConfig < 9 ? undefined : {}));
-  assert.deepEqual(config, [...Array(9).fill("adopt"), "move-in", "move-in"]);
+  const commands = config.filter((verb) => verb !== "forwarding");
+  assert.deepEqual(commands, [...Array(9).fill("adopt"), "move-in", "move-in"]);
   assert.isTrue(isHere);
 });
 

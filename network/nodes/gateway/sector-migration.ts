@@ -1,4 +1,5 @@
 import type { SectorEvents } from "../../../actors/events/sector-events.ts";
+import { MAX_ARRIVAL_MS } from "../../../actors/lifecycle/sector-arrivals.ts";
 import type { ForwardingProgress } from "../../../actors/messaging/closed-mailboxes.ts";
 import { type ControlSender, REQUEST_MS } from "../../../actors/messaging/control-sender.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
@@ -216,9 +217,28 @@ export class SectorMigration {
     gateway.moved(sector, recovered, open);
   }
 
-  /** Lets the start hooks of a sector see what has waited for it. See `actors/lifecycle/start-tells.ts`. */
-  #reportDelivered(sector: number, arrival: number): Promise<void> {
-    return this.#askAfterWaiting(sector, { verb: "delivered", sector, arrival });
+  /** Lets a sector's fixed agents take turns, once they have what has waited for them. See `sector-arrivals.ts`. */
+  async #reportDelivered(sector: number, arrival: number): Promise<void> {
+    const { gateway, thread } = this.#ports;
+    // Twice, because a worker publishes its answer just before the messages of the same cycle.
+    await this.#askEachWorker();
+    await this.#askEachWorker();
+    await this.#untilNoneLeft(thread.view.lanes.watchUnread());
+    await this.#untilNoneLeft(gateway.departures.watchQueued());
+    await this.#untilNoneLeft(() => gateway.countUnwritten(sector));
+    await this.#askAfterWaiting(sector, { verb: "delivered", sector, arrival });
+  }
+
+  /** Resolves when each worker with agents has committed what it has sent so far, and routes by the present placement. */
+  async #askEachWorker(): Promise<void> {
+    const { map, thread } = this.#ports;
+    const { sectors, agentsPerSector } = thread.view.topology;
+    const firstAgents = new Map<number, number>();
+    for (let sector = 0; sector < sectors; sector++)
+      if (map.isHere(sector)) firstAgents.set(map.homeOf(sector), sector * agentsPerSector);
+    const ask = (agent: number): Promise<unknown> =>
+      this.#askLead(agent, { verb: "forwarding" }, MAX_ARRIVAL_MS);
+    await Promise.all(firstAgents.values().map(ask));
   }
 
   /** Sends a request to a sector's worker, behind the messages that main has for it now. */
