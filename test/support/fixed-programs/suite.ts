@@ -16,6 +16,7 @@ const INVARIANTS: Invariant[] = [order, delivery, storedTurns, lifecycle, events
 const MAX_STORIES = 2;
 const MAX_LISTED = 20;
 const MAX_MS_PER_SEED = 5000;
+const MAX_FURTHER_SEEDS = 1000;
 
 /** `usualSeeds` is the number of seeds unless `SEEDS` is set. Fewer need not produce every situation. */
 export function testInvariants(usualSeeds: number, run: (seed: number) => Promise<History>): void {
@@ -25,7 +26,7 @@ export function testInvariants(usualSeeds: number, run: (seed: number) => Promis
   const results = INVARIANTS.map((invariant) => ({ invariant, failures: new Map(), seen: {} }));
   const errors: string[] = [];
   // Further seeds run while a situation is missing, so that no choice of `SEED` fails by bad luck.
-  const maxCount = count < usualSeeds ? count : Math.max(count, 10 * usualSeeds);
+  const maxCount = count < usualSeeds ? count : count + MAX_FURTHER_SEEDS;
   let ran = 0;
 
   function check(history: History): void {
