@@ -23,8 +23,8 @@ async function threeNodes(steps = {}) {
     init: () => ({}),
     snapshot: (state) => state,
     restore: (state) => state,
-    async receive(_, message, ctx) {
-      if (message in steps) await steps[message](ctx);
+    async receive(state, message, ctx) {
+      if (message in steps) await steps[message](ctx, state);
       else if (message !== "block") heard.push(message);
       // What follows this message waits in the mailbox until the agent has moved.
       else if (isFirstBlock) {
@@ -50,7 +50,7 @@ async function threeNodes(steps = {}) {
   await pass(4000);
   /** By agent. */
   const hosts = [0, 1, 2].map((sector) => all.find((node) => node.runs(sector)));
-  return { hosts, heard, pass };
+  return { hosts, heard, pass, time: world.time };
 }
 
 const servicesOf = (node) => localServices(node.mesh.mainServices);
@@ -175,4 +175,79 @@ test("an ended agent's tell that waits on a lost node does not follow terminated
   expect(heard).toEqual(["terminated"]);
   const letters = servicesOf(hosts[0]).deadLetters.list({ limit: 10 });
   expect(letters).toMatchObject([{ message: "last", reason: "overtaken" }]);
+});
+
+for (const [fault, end] of Object.entries({ "is lost": kill, stops: stop }))
+  test.each(["plain", "stored"])(
+    `a steady stream of %s tells stays in order when their agent's node ${fault}, and the agent moves to the sender's`,
+    async (kind) => {
+      const COUNT = 6000;
+      const stream = (first) => async (ctx, state) => {
+        for (let n = first; n < first + COUNT; n++) {
+          if (kind === "stored") state.sent = n;
+          ctx.tell(0, n);
+          await ctx.timers.sleep(0.5);
+        }
+      };
+      const { hosts, heard, pass } = await threeNodes({ one: stream(0), two: stream(COUNT) });
+      tell(hosts[1], 1, "one");
+      tell(hosts[2], 2, "two");
+      await pass(300);
+      end(hosts[0]);
+      await pass(20_000);
+      // A lost node's last messages are handled again.
+      const first = [...new Set(heard)];
+      const all = Array.from({ length: 2 * COUNT }, (_, n) => n);
+      expect(first.toSorted((a, b) => Math.floor(a / COUNT) - Math.floor(b / COUNT))).toEqual(all);
+    },
+  );
+
+test("a node that wakes after its lease passes no event of the agents that it has lost", async () => {
+  const { hosts, pass } = await threeNodes({
+    store() {},
+    arm: (ctx) => void ctx.timers.once(50, "stale"),
+    stale: (ctx) => ctx.emit("stale"),
+    fresh: (ctx) => ctx.emit("fresh"),
+  });
+  const events = [];
+  for (const host of hosts)
+    servicesOf(host).events.on("emit", ({ name }) => void events.push(name));
+  tell(hosts[0], 0, "store");
+  await pass(500);
+  tell(hosts[0], 0, "arm");
+  await pass(20);
+  for (const thread of [0, 1]) hosts[0].mesh.threads.stall(thread, 2500);
+  tell(hosts[1], 0, "fresh");
+  await pass(6000);
+  expect(events).toEqual(["fresh"]);
+});
+
+test("the events of `stopped` hooks at a handover follow those that wait for a listener", async () => {
+  const child = defineAgent({
+    init: (ctx) => ctx.emit("started"),
+    receive() {},
+    stopped: (_, ctx) => ctx.emit("stopped"),
+    cleanup: () => new Promise((resolve) => time.later(100, resolve)),
+  });
+  const { hosts, pass, time } = await threeNodes({
+    spawn(ctx) {
+      for (const name of ["older", "younger"]) ctx.spawn(child, { name });
+    },
+  });
+  const events = [];
+  let failures = 2;
+  for (const host of hosts)
+    servicesOf(host).events.on("emit", ({ agent, name }) => {
+      if (failures-- > 0) throw new Error("the webhook is down");
+      events.push(`${agent.split("/").at(-1)} ${name}`);
+    });
+  tell(hosts[0], 0, "spawn");
+  await pass(100);
+  stop(hosts[0]);
+  await pass(6000);
+  for (const name of ["older", "younger"])
+    expect(events.filter((event) => event.startsWith(name))).toEqual([
+      `${name} started`,
+      `${name} stopped`,
+    ]);
 });

@@ -151,8 +151,9 @@ export class NodeEndpoint {
       },
     });
     this.confirm = callConfirmer(this, thread.ports.clock, ports.later);
-    // An event needs no lease: once the copy has its changes, a takeover keeps them.
-    ports.events.holdWhile(() => this.confirmsFixedAgents && !this.hasWholeCopy());
+    // Without a lease, the agent's next node may have passed later events already.
+    const mayPass = (): boolean => this.isCopied() && this.operations.lease.isValid;
+    ports.events.holdWhile(() => this.confirmsFixedAgents && !mayPass());
     this.events = ports.events;
     this.#cutEvents = ports.from?.events ?? [];
     this.gateway = gateway;
