@@ -24,8 +24,8 @@ export class AgentQueue {
   first = 0;
   /** The index of the oldest event that has not ended. Those before it only stay while the queue is held. */
   endedUpTo = 0;
-  /** One for each listener that is behind. */
-  readonly lines: ListenerLine[] = [];
+  /** One for each listener that is behind. Replaced at each change, because `push` would reserve room for 16 more. */
+  lines: readonly ListenerLine[] = [];
   /** The journal has all events that have not ended. Otherwise it has none. */
   isStored = false;
   /** A listener has failed or is slow. The events are then stored, and at the backlog's limit the agent may not emit. */

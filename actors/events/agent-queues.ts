@@ -157,7 +157,7 @@ export class AgentQueues {
     this.trim(queue);
     this.store(queue);
     this.#delete(queue);
-    for (const line of [...queue.lines]) line.close();
+    for (const line of queue.lines) line.close();
     return queue.toArray();
   }
 

@@ -310,7 +310,7 @@ export class EventOutbox implements LineHost {
     this.#timers.close();
     for (const queue of this.queues.byAgent.values()) {
       if (isStop && !queue.isStored) this.#logDropped(queue);
-      for (const line of [...queue.lines]) line.close();
+      for (const line of queue.lines) line.close();
     }
     // The spool's file is about to be closed.
     this.queues.byAgent.clear();

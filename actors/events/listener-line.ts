@@ -21,6 +21,9 @@ const MAX_ERROR_LENGTH = 500;
 const TIMED_OUT = "the listener has not finished within 15 minutes";
 const REMOVED = "its listener was removed";
 
+/** Replaces a pause's timer once it has fired. In an outage, most lines wait for their retry, and would keep those timers. */
+const HAS_FIRED = (): void => {};
+
 /** An event as it was read from the backlog. Each reading has its own copy of the value. */
 export interface WaitingEvent {
   readonly event: EmittedEvent;
@@ -89,7 +92,7 @@ export class ListenerLine implements Retryable {
     this.queue = queue;
     this.index = index;
     this.emittedMs = emittedMs;
-    queue.lines.push(this);
+    queue.lines = queue.lines.concat(this);
   }
 
   /** When the open call began, ms of the mesh clock; undefined without one. */
@@ -198,7 +201,10 @@ export class ListenerLine implements Retryable {
     const { retries } = this.listener;
     this.error = error;
     const pauseMs = backOffMs(BACK_OFF, ++this.failures);
-    this.#cancelPause = this.#host.later(pauseMs, () => retries.add(this));
+    this.#cancelPause = this.#host.later(pauseMs, () => {
+      this.#cancelPause = HAS_FIRED;
+      retries.add(this);
+    });
     this.#endCatchingUp();
   }
 
@@ -238,10 +244,9 @@ export class ListenerLine implements Retryable {
 
   /** Leaves the queue. The result of an open call is ignored. */
   close(): void {
-    const { lines } = this.queue;
     this.#isClosed = true;
     this.#calls = [];
-    lines.splice(lines.indexOf(this), 1);
+    this.queue.lines = this.queue.lines.filter((line) => line !== this);
     if (this.#cancelPause !== undefined) this.#endPause();
     this.#endCatchingUp();
     this.#host.onProgress(this.queue);
