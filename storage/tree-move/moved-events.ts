@@ -51,7 +51,9 @@ export class EventMover {
     return attempt(() => this.#codec.decodeBytes(bytes) as Value);
   }
 
+  /** With inline keys, because the snapshot's table of shapes cannot grow. */
   #encode(value: unknown): Uint8Array {
-    return this.#codec.encodeBytes(value);
+    const length = this.#codec.encodeKeyed(value);
+    return this.#codec.bytes.slice(0, length);
   }
 }

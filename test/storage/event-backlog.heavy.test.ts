@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { readCut, refuse } from "../../dist/index.js";
+import { joinCuts } from "../../storage/freeze/cut-join.ts";
 import { createMesh, until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
 import { sizeOf } from "../support/release-check.ts";
@@ -133,6 +134,23 @@ test("the events in a data directory follow their agent's new name, and stay ahe
   const webhook = webhookOn(mesh);
   await until("all events", () => webhook.count === 4, 120_000);
   expect([[...webhook.last], webhook.gaps]).toEqual([[["plant/counter-1", 4]], []]);
+});
+
+test("a rename also takes the events and letters of a snapshot that lacks their shapes", async () => {
+  const first = await start({ dataDir: temporaryDirectory() });
+  first.on("emit", ({ agent }) => Promise.reject(agent === ONE ? new Error() : refuse("INVALID")));
+  for (const agent of [ONE, TWO]) await first.ask(agent, { count: 1 }, LONG);
+  await until("the letter", () => first.deadLetters.list().length === 1);
+  const { cut } = await first.liveCut();
+  await first.stop();
+  await using mesh = await start({
+    // As in a snapshot of several nodes.
+    from: joinCuts([{ cut, sectors: [0] }]),
+    tree: { plant: { agents: { counter: 2 } } },
+    treeChanges: { renamed: { site: "plant" } },
+  });
+  expect(mesh.status().events.oldest.agent).toBe("plant/counter-1");
+  expect(mesh.deadLetters.list()).toMatchObject([{ target: "plant/counter-2" }]);
 });
 
 test("a stop without a data directory counts the events that it drops", async () => {
