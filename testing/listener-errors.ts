@@ -13,9 +13,15 @@ export class ListenerErrors {
   readonly #wrappers = new WeakMap<EmitListener, EmitListener>();
   /** The listeners that have not been removed. */
   readonly #active = new Set<EmitListener>();
-  /** By listener and event: the last error. */
-  readonly #unresolved = new Map<EmitListener, Map<string, unknown>>();
+  /** By listener, event and agent: the last error. */
+  readonly #unresolved = new Map<EmitListener, Map<string, Map<string, unknown>>>();
+  readonly #exists: (agent: string) => boolean;
   #assertion: unknown;
+
+  /** `exists` says whether the present tree has an agent of this name. */
+  constructor(exists: (agent: string) => boolean) {
+    this.#exists = exists;
+  }
 
   /** Returns the function to add to the mesh in place of `listener`. */
   watch(listener: EmitListener): EmitListener {
@@ -32,14 +38,17 @@ export class ListenerErrors {
 
   #call(listener: EmitListener, event: EmittedEvent): unknown {
     // Before the call, which may change the value.
-    const key = inspect([event.agent, event.name, event.value], { depth: null });
+    const key = inspect([event.name, event.value], { depth: null });
     const end = (value: unknown): unknown => {
-      this.#resolve(listener, key);
+      this.#resolve(listener, key, event);
       return value;
     };
     const fail = (error: unknown): never => {
-      if (isRefusal(error)) this.#resolve(listener, key);
-      else this.#unresolved.getOrInsert(listener, new Map()).set(key, error);
+      this.#resolve(listener, key, event);
+      if (!isRefusal(error)) {
+        const byEvent = this.#unresolved.getOrInsert(listener, new Map());
+        byEvent.getOrInsert(key, new Map()).set(event.agent, error);
+      }
       if (isAssertion(error)) this.#assertion ??= error;
       throw error;
     };
@@ -51,9 +60,15 @@ export class ListenerErrors {
     }
   }
 
-  #resolve(listener: EmitListener, key: string): void {
-    for (const [failed, errors] of this.#unresolved)
-      if (failed === listener || !this.#active.has(failed)) errors.delete(key);
+  #resolve(listener: EmitListener, key: string, { agent, redelivered }: EmittedEvent): void {
+    for (const [failed, byEvent] of this.#unresolved) {
+      const errors = byEvent.get(key);
+      if (errors === undefined || (failed !== listener && this.#active.has(failed))) continue;
+      if (errors.delete(agent) || !redelivered) continue;
+      // After a rename, the event has failed under its agent's former name.
+      const former = errors.keys().find((name) => !this.#exists(name));
+      if (former !== undefined) errors.delete(former);
+    }
   }
 
   /** Throws the first assertion that has failed since the last call. */
@@ -67,7 +82,9 @@ export class ListenerErrors {
 
   /** Throws the error of an event that its listener has never finished, once. */
   throwUnresolved(): void {
-    const errors = [...this.#unresolved.values()].flatMap((byEvent) => [...byEvent.values()]);
+    const errors = [...this.#unresolved.values()]
+      .flatMap((byEvent) => [...byEvent.values()])
+      .flatMap((byAgent) => [...byAgent.values()]);
     this.#unresolved.clear();
     if (errors.length > 0) throw errors[0];
   }

@@ -7,6 +7,7 @@ import type { Mesh } from "../api/mesh/mesh-api.ts";
 import type { MeshEvents } from "../api/mesh/mesh-events.ts";
 import type { ClientPort } from "../api/named/client-port.ts";
 import type { WatchFindOptions, WatchOptions } from "../api/named/watches.ts";
+import { indexOfAddress } from "../coordination/topology/address.ts";
 import { isOccupiedAtStart } from "../coordination/topology/topology.ts";
 import { toUserRef } from "../coordination/topology/tree-refs.ts";
 import type { MistakeCode } from "../named/mistakes.ts";
@@ -70,7 +71,9 @@ export class TestRun {
   readonly #watches: LocalWatches;
   /** In a strict mesh, the warnings that have not failed the test yet: their codes, by text. */
   readonly #mistakes = new Map<string, MistakeCode>();
-  readonly #listenerErrors = new ListenerErrors();
+  readonly #listenerErrors = new ListenerErrors(
+    (agent) => indexOfAddress(this.machine.settings.topology, agent) >= 0,
+  );
   readonly #emptyDisk: () => JournalDisk;
   #code: Code;
   #process!: VirtualProcess;

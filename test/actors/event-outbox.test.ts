@@ -472,3 +472,28 @@ describe("a test mesh", () => {
     expect(calls).toEqual([1, 2]);
   });
 });
+
+test.each([true, false])(
+  "after a rename, only an event that still fails (%s) fails the stop",
+  async (fails) => {
+    const mesh = await meshOf();
+    let isDown = true;
+    mesh.on("emit", ({ agent }) => {
+      if (isDown || (fails && agent.endsWith("2"))) throw DOWN;
+    });
+    for (const agent of [ONE, TWO]) await mesh.ask(agent, 100);
+    await mesh.advance(5000);
+    await mesh.redeploy({
+      tree: { lobby: { agents: { lamp: 2 } } },
+      treeChanges: { renamed: { hall: "lobby" } },
+    });
+    isDown = false;
+    await mesh.advance(MINUTE);
+    expect(
+      await mesh.stop().then(
+        () => false,
+        (error) => error === DOWN,
+      ),
+    ).toBe(fails);
+  },
+);
