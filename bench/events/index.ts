@@ -7,6 +7,7 @@ import type { OutageAnswer, OutageQuestion } from "./outage-process.ts";
 
 const CLUSTERS = parameter("event-backlog clusters", { smoke: 4, full: 1000 });
 const READINGS = parameter("event-backlog readings", { smoke: 3, full: 34 });
+const REST_MS = parameter("event-backlog rest ms", { smoke: 1, full: 60_000 });
 const LIMIT_MS = 900_000;
 const MIB = 1024 * 1024;
 
@@ -16,7 +17,13 @@ async function runAll(...listeners: OutageQuestion["listener"][]): Promise<Outag
   const answers: OutageAnswer[] = [];
   try {
     for (const listener of listeners) {
-      const run: OutageQuestion = { directory, clusters: CLUSTERS, readings: READINGS, listener };
+      const run: OutageQuestion = {
+        directory,
+        clusters: CLUSTERS,
+        readings: READINGS,
+        restMs: REST_MS,
+        listener,
+      };
       answers.push(await askProcess("events/outage-process", run, LIMIT_MS));
     }
     return answers;
@@ -32,6 +39,7 @@ export const eventBacklog: Bench = {
   metrics: {
     "peak.working": { unit: "MiB", better: "less" },
     "peak.more": { unit: "MiB", better: "less", goal: 200 },
+    "waiting.more": { unit: "MiB", better: "less", goal: 200 },
     "peak.restart": { unit: "MiB", better: "less" },
     "start-and-drain": { unit: "ms", better: "less" },
   },
@@ -40,6 +48,7 @@ export const eventBacklog: Bench = {
     const [failing, restart] = await runAll("fails", "catches up");
     measured("peak.working", working.peakBytes / MIB);
     measured("peak.more", (failing.peakBytes - working.peakBytes) / MIB);
+    measured("waiting.more", failing.addedBytes / MIB);
     measured("peak.restart", restart.peakBytes / MIB);
     measured("start-and-drain", restart.elapsedMs);
   },

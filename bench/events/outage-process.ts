@@ -10,6 +10,8 @@ export interface OutageQuestion {
   readonly directory: string;
   readonly clusters: number;
   readonly readings: number;
+  /** How long a failing listener's events wait before the memory is read, ms. V8 needs a while to return what it has freed. */
+  readonly restMs: number;
   readonly listener: "works" | "fails" | "catches up";
 }
 
@@ -17,6 +19,8 @@ export interface OutageQuestion {
 export interface OutageAnswer {
   readonly peakBytes: number;
   readonly elapsedMs: number;
+  /** Resident memory at the end, less that before the first event. */
+  readonly addedBytes: number;
 }
 
 const SENSORS_A_CLUSTER = 30;
@@ -24,7 +28,7 @@ const ASKS_AT_ONCE = 1000;
 const PATIENT = { timeoutMs: 600_000 };
 const POLL_MS = 20;
 
-const { directory, clusters, readings, listener } = question<OutageQuestion>();
+const { directory, clusters, readings, restMs, listener } = question<OutageQuestion>();
 const startMs = performance.now();
 const mesh = await startMesh("events/agents", {
   tree: { site: { clusters, agents: { sensor: SENSORS_A_CLUSTER } } },
@@ -41,6 +45,7 @@ mesh.on("emit", async ({ agent, value }) => {
   taken++;
 });
 
+const idleBytes = process.memoryUsage.rss();
 const sensors = mesh.select("sensor");
 for (let round = 0; listener !== "catches up" && round < readings; round++)
   for (let from = 0; from < sensors.length; from += ASKS_AT_ONCE) {
@@ -51,5 +56,7 @@ const count = (): number => (listener === "fails" ? (mesh.status().events?.waiti
 while (count() < sensors.length * readings) await sleep(POLL_MS);
 const elapsedMs = performance.now() - startMs;
 assert.equal(misplaced, 0);
+if (listener === "fails") await sleep(restMs);
+const addedBytes = process.memoryUsage.rss() - idleBytes;
 await mesh.stop();
-answer({ peakBytes: peakRssBytes(), elapsedMs } satisfies OutageAnswer);
+answer({ peakBytes: peakRssBytes(), elapsedMs, addedBytes } satisfies OutageAnswer);
