@@ -24,6 +24,7 @@ import {
   MAX_LISTENER_MS,
   type WaitingEvent,
 } from "./listener-line.ts";
+import { MovedCalls } from "./moved-calls.ts";
 
 /** A queue whose oldest event has waited for this long is behind, ms. It is checked as often. */
 const BEHIND_MS = 500;
@@ -51,6 +52,7 @@ export interface EventOutboxParts {
 export class EventOutbox implements LineHost {
   readonly queues: AgentQueues;
   readonly scheduler: LineScheduler;
+  readonly movedCalls: MovedCalls = new MovedCalls(this);
   readonly later: Scheduler;
   readonly giveUp: LineHost["giveUp"];
   readonly #thread: ThreadContext;
@@ -175,6 +177,7 @@ export class EventOutbox implements LineHost {
   }
 
   admits(line: ListenerLine): boolean {
+    if (this.movedCalls.keeps(line)) return false;
     if (line.index < line.queue.writtenUpTo) return this.scheduler.admits(line);
     this.queues.whenWritten(line.queue, () => this.advanceSoon(line));
     return false;
@@ -224,8 +227,8 @@ export class EventOutbox implements LineHost {
     this.#watchesCalls = true;
     this.later(delayMs, () => {
       const nowMs = this.nowMs();
-      const leftMsOf = ({ callStartedMs = Number.POSITIVE_INFINITY }: ListenerLine): number =>
-        callStartedMs + MAX_LISTENER_MS - nowMs;
+      const leftMsOf = ({ openCall }: ListenerLine): number =>
+        (openCall?.startedMs ?? Number.POSITIVE_INFINITY) + MAX_LISTENER_MS - nowMs;
       for (const line of [...this.#lines()]) if (leftMsOf(line) <= 0) line.timeOut();
       let soonestMs = Number.POSITIVE_INFINITY;
       for (const line of this.#lines()) soonestMs = Math.min(soonestMs, leftMsOf(line));
@@ -294,8 +297,8 @@ export class EventOutbox implements LineHost {
 
   /** The listeners' open calls. */
   *openCalls(): Iterable<{ readonly agent: string; readonly startedMs: number }> {
-    for (const { queue, callStartedMs: startedMs } of this.#lines())
-      if (startedMs !== undefined) yield { agent: queue.agent, startedMs };
+    for (const { queue, openCall } of this.#lines())
+      if (openCall !== undefined) yield { agent: queue.agent, startedMs: openCall.startedMs };
   }
 
   /** At a graceful stop: journals what waits for a listener, and what arrives from now on. */

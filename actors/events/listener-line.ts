@@ -95,9 +95,9 @@ export class ListenerLine implements Retryable {
     queue.lines = queue.lines.concat(this);
   }
 
-  /** When the open call began, ms of the mesh clock; undefined without one. */
-  get callStartedMs(): number | undefined {
-    return this.#calls[0]?.startedMs;
+  /** The call of the event at `index`, until it ends. */
+  get openCall(): ListenerCall | undefined {
+    return this.#calls[0];
   }
 
   /** Takes the call of the queue's newest event, which was passed as it arrived. Undefined if it has succeeded at once. */

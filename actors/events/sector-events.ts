@@ -10,6 +10,7 @@ import { decodeEvent } from "./decode-event.ts";
 import { bytesOfFrame, cutEventAt, NO_SECTOR, sectorField, sectorOfEvent } from "./event-frame.ts";
 import type { EventOutbox } from "./event-outbox.ts";
 import type { EventSpool, SpooledEvent } from "./event-spool.ts";
+import type { CallWait, MovedCalls } from "./moved-calls.ts";
 
 const TAKEN_OVER =
   "events of ctx.emit were dropped here, because another node has taken over their agents; it repeats those that the shared store has";
@@ -130,17 +131,27 @@ export class SectorEvents {
     });
   }
 
-  /** Passes the sector's events to the listeners. Call it before its agents start. */
-  onStart(sector: number): void {
+  get movedCalls(): MovedCalls {
+    return this.#parts.outbox.movedCalls;
+  }
+
+  /** Queues the sector's events for the listeners, behind the wait that it returns. Call it before its agents start. */
+  onStart(sector: number): CallWait {
     const { thread, spool, outbox } = this.#parts;
+    const agents = new Set<string>();
+    const wait = outbox.movedCalls.beginWait(sector, agents);
     this.#places.set(sector, "here");
     for (const spooled of this.#take(sector)) {
       const memory = spool.read(spooled);
       const event = decodeEvent(thread, memory, 0);
       if (event === undefined) outbox.queues.end(memory, 0, -1);
-      else outbox.repeat(memory, 0, event);
+      else {
+        agents.add(event.agent);
+        outbox.repeat(memory, 0, event);
+      }
       spool.free(spooled);
     }
+    return wait;
   }
 
   /** Sets the events of a halted sector aside, and returns them for its handoff. */
@@ -165,11 +176,11 @@ export class SectorEvents {
 
   #setAside(sector: number): void {
     const { outbox } = this.#parts;
-    for (const queue of outbox.queues.byAgent.values()) {
-      if (queue.sector !== sector) continue;
+    const queues = [...outbox.queues.byAgent.values()].filter((queue) => queue.sector === sector);
+    outbox.movedCalls.leave(queues.flatMap(({ lines }) => lines));
+    for (const queue of queues)
       for (const spooled of outbox.queues.takeOut(queue))
         getOrCreate(this.#aside, sector, Array).push(spooled);
-    }
   }
 
   /** Ends the sector's events that are set aside. Call it once a node has started from that sector's states. */

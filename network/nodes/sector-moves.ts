@@ -211,7 +211,8 @@ export class SectorMoves {
       return holds();
     };
     const onPlaced = (): void => {
-      endpoint.events.onStart(leaseId);
+      const nodes = (): string[] => this.#ports.liveNodes.keys;
+      void endpoint.awaitListeners(endpoint.events.onStart(leaseId), nodes, holds);
       endpoint.gateway.onSectorBack(leaseId);
       endpoint.watches.onArrival(leaseId);
     };

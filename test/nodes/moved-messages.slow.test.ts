@@ -34,23 +34,26 @@ async function threeNodes(steps = {}) {
     },
     signal: (_, { type }) => void heard.push(type),
   });
-  const all = ["a", "b", "c"].map(
-    (name, i) =>
-      new SimulatedNode(world, server, {
-        ...{ name, number: i + 1, leaseMs: 800, expected: 3, workers: 1, behavior },
-        ...{ topology: TOPOLOGY, checkpointMs: 100, disk: new JournalDisk(() => chance.next()) },
-      }),
-  );
+  const all = [];
+  function join(name: string): SimulatedNode {
+    const node = new SimulatedNode(world, server, {
+      ...{ name, number: all.length + 1, leaseMs: 800, expected: 3, workers: 1, behavior },
+      ...{ topology: TOPOLOGY, checkpointMs: 100, disk: new JournalDisk(() => chance.next()) },
+    });
+    all.push(node);
+    void node.join();
+    return node;
+  }
   async function pass(ms: number): Promise<void> {
     const meshes = () => all.filter((node) => node.isAlive).map(({ mesh }) => mesh);
     await passUntil(world, meshes, world.time.currentMs + ms, () => false);
     expect(world.oracle.violation).toBeUndefined();
   }
-  for (const node of all) void node.join();
+  for (const name of ["a", "b", "c"]) join(name);
   await pass(4000);
   /** By agent. */
   const hosts = [0, 1, 2].map((sector) => all.find((node) => node.runs(sector)));
-  return { hosts, heard, pass, time: world.time };
+  return { hosts, heard, pass, join, time: world.time };
 }
 
 const servicesOf = (node) => localServices(node.mesh.mainServices);
@@ -250,4 +253,29 @@ test("the events of `stopped` hooks at a handover follow those that wait for a l
       `${name} started`,
       `${name} stopped`,
     ]);
+});
+
+test("an agent's events wait on its next node for a call that is still open on the last one", async () => {
+  const { hosts, pass, time, join } = await threeNodes({
+    raise: (ctx) => ctx.emit("raised"),
+    clear: (ctx) => ctx.emit("cleared"),
+  });
+  stop(hosts[0]);
+  await pass(4000);
+  const finished = [[], [], []];
+  const listen = (node, delayMs) =>
+    servicesOf(node).events.on("emit", async ({ agent, name }) => {
+      if (name === "raised") await new Promise((resolve) => time.later(delayMs, resolve));
+      finished[agent.match(/\d/)[0] - 1].push(name);
+    });
+  for (const host of hosts.slice(1)) listen(host, 20_000);
+  for (const agent of [0, 1, 2]) for (const step of ["raise", "clear"]) tell(hosts[1], agent, step);
+  await pass(500);
+  const newcomer = join("d");
+  listen(newcomer, 1);
+  await pass(15_000);
+  const moved = [0, 1, 2].filter((sector) => newcomer.runs(sector));
+  expect([moved.length, finished.flat()]).toEqual([1, []]);
+  await pass(10_000);
+  expect(finished[moved[0]]).toEqual(["raised", "raised", "cleared"]);
 });

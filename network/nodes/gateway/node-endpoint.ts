@@ -30,6 +30,7 @@ import { NodeRpc } from "../transport/node-rpc.ts";
 import { type Confirm, callConfirmer } from "./confirmed-calls.ts";
 import { type CompareDiverged, divergences } from "./divergences.ts";
 import type { Gossip } from "./gossip.ts";
+import { type AwaitListeners, listenerWaits } from "./listener-waits.ts";
 import { type MoveBarriers, moveBarriers } from "./move-barriers.ts";
 import { NodeGateway, type NodeGatewayParts } from "./node-gateway.ts";
 import type { AgentOutcomes } from "./operation-records.ts";
@@ -99,6 +100,7 @@ export class NodeEndpoint {
   /** The waiting operations in the shared store. Set by the lease layer. */
   agenda: SharedAgenda | undefined;
   readonly barriers: MoveBarriers;
+  readonly awaitListeners: AwaitListeners;
   /** See {@link remoteTiers}. */
   readonly sendRaisedTiers: () => void;
   /** Each other node's clock minus ours, in ms, by the key of that node's link. */
@@ -161,6 +163,8 @@ export class NodeEndpoint {
     this.rpc = new NodeRpc({ later: ports.later, send });
     this.watches = new WatchRenewals(thread, ports.outbox, this.rpc, gateway.inbound);
     this.barriers = moveBarriers(this.rpc, gateway, map, ports.later, thread);
+    const { clock } = thread.ports;
+    this.awaitListeners = listenerWaits(this.rpc, ports.events.movedCalls, ports.later, clock);
     this.sendRaisedTiers = remoteTiers({ ...ports, view, rpc: this.rpc, gateway, map });
     this.operations = new RelayedOperations(thread, gathers, gateway, map, this.rpc, {
       journal: () => hooks.journal,

@@ -19,9 +19,18 @@ function isRestarted(history: History, before: ListenerCall, call: ListenerCall)
   if (before.host !== call.host) return true;
   if (!history.program.hasNodes) return false;
   const faultsAround = (entry) => history.faultsAround(entry, [...LOSSES, "stop"]);
-  // A call may stay open while its sector leaves and returns.
-  const isDuringBefore = ({ seq }) => seq > before.seq && !(seq > before.end?.seq);
+  // The sector may leave and return while an event is unfinished.
+  const finishedAt = isFinished(before) ? before.end.seq : call.seq;
+  const isDuringBefore = ({ seq }) => seq > before.seq && seq < finishedAt;
   return faultsAround(call).length > 0 || faultsAround(before).some(isDuringBefore);
+}
+
+/** Whether a call begins while one that a move has left on a live node is still open. */
+function overlaps(history: History, before: ListenerCall, call: ListenerCall): boolean {
+  const hasEndedNode = history
+    .all("fault")
+    .some(({ kind, host }) => host === before.host && [...LOSSES, "stop"].includes(kind));
+  return history.program.hasNodes && !hasEndedNode && before.end?.seq > call.seq;
 }
 
 export const eventsInOrder: Invariant = {
@@ -39,6 +48,7 @@ export const eventsInOrder: Invariant = {
         const isRepeat = calls.slice(0, at).some(({ turn }) => turn === call.turn);
         if (isRepeat && !call.redelivered) fail("a repeat lacks `redelivered`", call);
         if (isRestarted(history, before, call)) {
+          if (overlaps(history, before, call)) fail("a move overlaps two calls", before, call);
           if (call.redelivered && calls[at + 1]?.redelivered && calls[at + 1].turn !== call.turn)
             saw("a restart repeats two events");
           continue;
