@@ -75,6 +75,15 @@ export class SectorEvents {
     return this.#parts.outbox.isWorking(sector);
   }
 
+  /** Whether a child in the sector has events that a listener has not finished. */
+  hasOfChildren(sector: number): boolean {
+    const { thread, outbox } = this.#parts;
+    const { spawnBase } = thread.view.topology;
+    return outbox.queues.byAgent
+      .values()
+      .some((queue) => queue.sector === sector && queue.row >= spawnBase);
+  }
+
   /** The sectors that have events set aside. */
   get waitingSectors(): number[] {
     return [...this.#aside.keys()];

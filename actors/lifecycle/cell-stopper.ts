@@ -105,13 +105,6 @@ export class CellStopper {
     this.suspend([agent]);
   }
 
-  /** Whether an agent that has ended had to wait for its children's hooks, and any of those or its own is still running. */
-  awaitsChildren(agent: number): boolean {
-    const cell = this.#cells.cellOf(agent);
-    if (cell === undefined || this.#terminator.hooksBeginOf(cell) === undefined) return false;
-    return this.#parts.stopHooks.pendingOf(cell) !== undefined;
-  }
-
   /** Sets the reason that `cleanup` gets for an incarnation that is about to end. */
   willEnd(cell: AgentCell, why: CleanupReason): void {
     this.#terminator.willEnd(cell, why);

@@ -11,6 +11,8 @@ const HOOK_MS = 5_000;
 /** Calls the hooks of agents that end, `stopped` and `cleanup`. What they throw is logged, and is not a failure. */
 export class StopHooks {
   readonly states: StoppedStates;
+  /** The number of `stopped` hooks that wait for earlier hooks. */
+  deferred = 0;
   readonly #thread: ThreadContext;
   /** Asynchronous hooks that are still running. */
   readonly #open = new Set<Promise<void>>();
@@ -65,7 +67,12 @@ export class StopHooks {
       cell.more.isInStoppedHook = false;
       return ending;
     };
-    this.#keep(cell, after === undefined ? call() : after.then(call));
+    const callDeferred = (): Promise<void> | undefined => {
+      this.deferred--;
+      return call();
+    };
+    if (after !== undefined) this.deferred++;
+    this.#keep(cell, after === undefined ? call() : after.then(callDeferred));
   }
 
   /** Calls `cleanup` for a state that the agent no longer uses, after an earlier hook of the same incarnation. */

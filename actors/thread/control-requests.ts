@@ -101,6 +101,8 @@ export interface ForwardingRequest {
 /** Asks a worker whether it has events of these agents that main has yet to get. */
 interface WaitingEventsRequest extends IndexRange {
   readonly verb: "waiting-events";
+  /** A `stopped` hook that has yet to begin counts too. */
+  readonly withHooks: boolean;
 }
 
 /** Reads agents' current states. With `isLast`, another node continues from them, so the agents are halted first. */

@@ -126,7 +126,11 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
       case "start-tells":
         return { tells: startTellsOf(request.from, request.to) };
       case "waiting-events":
-        return { hasEvents: mayHaveEvents(request.from, request.to) };
+        return {
+          hasEvents:
+            outbox.posts.hasEventsOf(request.from, request.to) ||
+            (request.withHooks && components.stopHooks.deferred > 0),
+        };
       case "forwarding":
         return inbox.closed.progress;
       case "move-out":
@@ -279,13 +283,6 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
       return {};
     };
     return starting.length === 0 ? begun() : Promise.all(starting).then(begun);
-  }
-
-  /** Whether main lacks an event of these halted agents. A child's `stopped` may still wait for another child's hook. */
-  function mayHaveEvents(from: number, to: number): boolean {
-    for (let agent = from; agent < to; agent++)
-      if (lifecycle.stopper.awaitsChildren(agent)) return true;
-    return outbox.posts.hasEventsOf(from, to);
   }
 
   function startTellsOf(from: number, to: number): StartTell[] {

@@ -279,3 +279,21 @@ test("an agent's events wait on its next node for a call that is still open on t
   await pass(10_000);
   expect(finished[moved[0]]).toEqual(["raised", "raised", "cleared"]);
 });
+
+test("a handover does not wait for asynchronous hooks if no event waits", async () => {
+  const child = defineAgent({
+    init() {},
+    receive() {},
+    stopped: () => new Promise((resolve) => time.later(4000, resolve)),
+  });
+  const { hosts, heard, pass, time } = await threeNodes({
+    spawn: (ctx) => void ["older", "younger"].map((name) => ctx.spawn(child, { name })),
+  });
+  tell(hosts[0], 0, "spawn");
+  await pass(100);
+  stop(hosts[0]);
+  await pass(50);
+  tell(hosts[1], 0, "moved");
+  await pass(500);
+  expect(heard).toEqual(["moved"]);
+});

@@ -107,7 +107,7 @@ async function departing(
     return () => {};
   };
   const requests = { ask } as unknown as ControlSender;
-  const events = { isWorking: () => false };
+  const events = { isWorking: () => false, hasOfChildren: () => false };
   const { thread } = main;
   const moves = new SectorMigration({ thread, requests, later, map, rows, gateway, events });
   map.place(SECTOR, true);

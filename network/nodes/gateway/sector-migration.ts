@@ -115,7 +115,7 @@ export interface SectorMigrationPorts {
   readonly map: SectorMap;
   readonly rows: RemoteRows;
   readonly gateway: NodeGateway;
-  readonly events: Pick<SectorEvents, "isWorking">;
+  readonly events: Pick<SectorEvents, "isWorking" | "hasOfChildren">;
 }
 
 /**
@@ -326,15 +326,20 @@ export class SectorMigration {
     const from = sector * thread.view.topology.agentsPerSector;
     const to = from + thread.view.topology.agentsPerSector;
     const hasTime = (): boolean => thread.ports.clock.nowMs() < endMs && !this.#isAbandoned;
-    const isOnWorker = async (): Promise<boolean> => {
-      const answer = await this.#askLead(from, { verb: "waiting-events", from, to }, REQUEST_MS);
-      return (answer as { hasEvents: boolean } | undefined)?.hasEvents === true;
+    const collect = async (withHooks: boolean): Promise<void> => {
+      const request = { verb: "waiting-events", from, to, withHooks } as const;
+      // Also beyond `endMs`: an event that stays behind would overtake those that leave.
+      for (let checks = 0; hasTime() || checks < STALLED_CHECKS; checks++) {
+        const answer = await this.#askLead(from, request, REQUEST_MS);
+        if ((answer as { hasEvents: boolean } | undefined)?.hasEvents !== true) break;
+        await pauseOn(later, POLL_MS);
+      }
+      await this.#untilNoneLeft(thread.view.lanes.watchUnread());
     };
-    // Also beyond `endMs`: an event that stays behind would overtake those that leave.
-    for (let checks = 0; (hasTime() || checks < STALLED_CHECKS) && (await isOnWorker()); checks++)
-      await pauseOn(later, POLL_MS);
-    await this.#untilNoneLeft(thread.view.lanes.watchUnread());
+    await collect(false);
     while (hasTime() && events.isWorking(sector)) await pauseOn(later, POLL_MS);
+    // A child's `stopped` follows other hooks. Waiting for those delays the move, so only if its event could overtake one.
+    if (events.hasOfChildren(sector)) await collect(true);
   }
 
   /** What the start hooks on a lost sector's next node tell their own agents. A cluster that cannot say counts as none. */
