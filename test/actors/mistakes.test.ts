@@ -227,3 +227,11 @@ test("errors name the mistake", async () => {
   await expect(mesh.ask("office/valve-1", "null")).rejects.toThrow("receive returned null");
   await expect(mesh.ask("office/valve-1", "find")).rejects.toThrow("export its behavior");
 });
+
+test("`become` refuses a bare function, in the turn that passes it", async () => {
+  const valve = { init: () => ({}), receive: (_, __, ctx) => ctx.become(() => ready()) };
+  const mesh = await start({}, { agent: { valve } });
+  await expect(mesh.ask(mesh.select("valve")[0], "open")).rejects.toThrow(
+    "an object with `receive`",
+  );
+});
