@@ -229,7 +229,7 @@ export class CellStarter {
     view.registry.state[cell.self] = ACTIVE;
     cell.endWaits();
     view.control[CONTROL_BOOTED]++;
-    this.#parts.resourceSnapshots.onReady(cell);
+    this.#parts.resourceSnapshots.onReady(cell, this.#startTells.toldBy(cell));
     if (!this.#parts.contextIntegrity.isWhole(cell)) return;
     this.#hooks.roles.started(cell.self);
     if (mailboxes.depth[cell.self] > 0) runQueue.push(cell.self);

@@ -1,6 +1,7 @@
 /**
  * A loop of tells to itself outlasts its agent's incarnation, because the mailbox does. So the tell with which `init` or
- * `restore` begins that loop is left out if an equal one from the agent already waits, one for one.
+ * `restore` begins that loop is left out if an equal one from the agent already waits, one for one. If the loop
+ * is in a one-shot timer instead, the tell replaces that timer.
  *
  * When a sector moves to this node, what waits is still on its way. The hook's tells to its own agent, and the agent's first
  * turn, are then deferred until it has arrived.
@@ -32,6 +33,8 @@ interface Told {
   readonly messages: unknown[];
 }
 
+const NOTHING: readonly unknown[] = [];
+
 /** For each running hook that has told its own agent: what waited before that, and has not been matched yet. */
 const unmatched = new WeakMap<AgentCell, OwnTells>();
 
@@ -55,7 +58,7 @@ export class StartTells {
   readonly #parts: StartTellsParts;
   /** For each hook that runs while its sector arrives: its tells to its own agent. */
   readonly #deferred = new WeakMap<AgentCell, [message: unknown, options?: TellOptions][]>();
-  /** On several nodes: the latest hook of each agent that has told itself. */
+  /** The latest hook of each agent that has told itself. */
   readonly #told = new WeakMap<AgentCell, Told>();
   /** The messages of the thread's predecessor, until they are back in their mailboxes. */
   #recovered: readonly MessageEntry[] = [];
@@ -103,6 +106,11 @@ export class StartTells {
     return told?.isOfRestore === this.#restores(cell) ? told.messages : [];
   }
 
+  /** What an incarnation's latest hook has told its own agent. */
+  toldBy(cell: AgentCell): readonly unknown[] {
+    return this.#told.get(cell)?.messages ?? NOTHING;
+  }
+
   #restores({ behavior, self }: AgentCell): boolean {
     return behavior.restore !== undefined && this.#parts.checkpoints.has(self);
   }
@@ -111,11 +119,13 @@ export class StartTells {
   withholds(cell: AgentCell, message: unknown, options: TellOptions | undefined): boolean {
     const deferred = this.#deferred.get(cell);
     deferred?.push(options === undefined ? [message] : [message, { ...options }]);
-    return deferred !== undefined || this.#isRepeat(cell, message, options);
+    if (deferred !== undefined || this.#isRepeat(cell, message, options)) return true;
+    cell.ownTimers?.cancelOnce(message);
+    return false;
   }
 
   #isRepeat(cell: AgentCell, message: unknown, options: TellOptions | undefined): boolean {
-    if (!unmatched.has(cell) && this.#parts.thread.plan.hasNodes === true)
+    if (!unmatched.has(cell))
       this.#told.set(cell, { isOfRestore: this.#restores(cell), messages: [] });
     this.#told.get(cell)?.messages.push(message);
     const waiting = unmatched.get(cell) ?? this.#ownTellsOf(cell);

@@ -18,6 +18,7 @@ async function meshOf(begin, { isStored = true, ...options } = {}) {
       }
       if (message === "hold") return ctx.timers.sleep(1000);
       if (seen.isEnding) return void seen.ended.push(message.loop);
+      if (message.loop === "timed") return void ctx.timers.once(700, message);
       await ctx.timers.sleep(10);
       ctx.tell(ctx.self, message);
     },
@@ -42,7 +43,7 @@ async function meshOf(begin, { isStored = true, ...options } = {}) {
 }
 
 function beginThree(ctx) {
-  for (const loop of ["x", "x", "y"]) ctx.tell(ctx.self, { loop });
+  for (const loop of ["x", "x", "y", "timed"]) ctx.tell(ctx.self, { loop });
   return {};
 }
 
@@ -68,7 +69,7 @@ describe.each(Object.keys(hooks))("with a hook that is %s", (hook) => {
         await ends[end](mesh);
         await mesh.advance(2005);
       }
-      expect(await loops()).toEqual(["x", "x", "y"]);
+      expect(await loops()).toEqual(["timed", "x", "x", "y"]);
     },
   );
 });
@@ -81,7 +82,7 @@ test.each(["a worker's death", "a restart"])(
     await mesh.advance(50);
     expect(mesh.status().overflow?.messages).toBeGreaterThan(0);
     await ends[end](mesh);
-    expect(await loops()).toEqual(["x", "x", "y"]);
+    expect(await loops()).toEqual(["timed", "x", "x", "y"]);
   },
 );
 
