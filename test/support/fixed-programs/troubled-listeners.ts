@@ -7,6 +7,8 @@ import type { History } from "./history.ts";
 export const OUTAGE = new Error("the webhook is down");
 /** How long a call takes, ms. The longest outlasts a stop, and any absence of a node. */
 const CALL_MS = [0, 0, 0, 3, 40, 700, 6000];
+/** Outside an outage, only an event's first calls may fail. Further pauses would add up to more than a rest may take. */
+const MAX_CHANCE_FAILURES = 4;
 /** When the late listener is added after a start, ms. */
 const LATE_MS = [1, 300, 1500];
 
@@ -33,7 +35,7 @@ export class TroubledListeners {
       const turn = history.entries[value.turn];
       const call = history.note("call", { listener: name, agent, turn, host, redelivered });
       const isDown = this.#outages[history.period] && !history.isResting;
-      const outcome = isDown ? "failed" : this.#drawOutcome();
+      const outcome = isDown ? "failed" : this.#drawOutcome(call);
       const end = (): void => {
         if (hostOf() === host) call.end = history.note("call-end", { call, outcome });
         if (outcome !== "succeeded") throw outcome === "failed" ? OUTAGE : refuse("INVALID");
@@ -43,8 +45,10 @@ export class TroubledListeners {
     };
   }
 
-  #drawOutcome(): string {
-    if (this.#chance.happens(0.15)) return "failed";
+  #drawOutcome({ listener, turn }): string {
+    const calls = this.#history.all("call");
+    const tries = calls.filter((each) => each.listener === listener && each.turn === turn).length;
+    if (this.#chance.happens(0.15) && tries <= MAX_CHANCE_FAILURES) return "failed";
     return this.#chance.happens(0.05) ? "refused" : "succeeded";
   }
 
