@@ -297,3 +297,23 @@ test("a handover does not wait for asynchronous hooks if no event waits", async 
   await pass(500);
   expect(heard).toEqual(["moved"]);
 });
+
+test("a dead letter stays stored when its node takes over a lost sender's copy of the message", async () => {
+  const { hosts, pass } = await threeNodes({
+    fail() {
+      throw new Error("told to fail");
+    },
+  });
+  tell(hosts[1], 0, "fail", DURABLE);
+  await pass(1000);
+  const [{ origin, sequence, sender }] = servicesOf(hosts[0]).deadLetters.records();
+  // A target on another node, as after a move: a local sector would know the message as finished.
+  const copy = { origin, sequence, sender, target: 1, priority: 1, value: "copy", sent: [] };
+  const times = { createdMs: 0, leftMs: Number.POSITIVE_INFINITY };
+  void hosts[0].mesh.mainServices.nodes.inherit([{ ...copy, ...times }], 0);
+  await pass(1000);
+  kill(hosts[0]);
+  await pass(5000);
+  const letters = hosts.slice(1).flatMap((host) => servicesOf(host).deadLetters.list());
+  expect(letters).toMatchObject([{ message: "fail", reason: "failed" }]);
+});

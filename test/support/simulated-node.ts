@@ -2,6 +2,7 @@ import type { JoinedNode } from "../../api/mesh/node-api.ts";
 import { NO_PEERS } from "../../api/mesh/peers.ts";
 import type { NodeEndpoint } from "../../network/nodes/gateway/node-endpoint.ts";
 import { membership } from "../../network/nodes/membership.ts";
+import { connectLetters } from "../../network/nodes/services/dead-letters.ts";
 import { DistributedEvents } from "../../network/nodes/services/events.ts";
 import { openGossip } from "../../network/nodes/services/gossip-sources.ts";
 import { NodeClient } from "../../network/nodes/services/node-client.ts";
@@ -54,6 +55,7 @@ export class SimulatedNode {
     const events = new DistributedEvents(local.events);
     const origin = `i${number}`;
     openGossip({ local, endpoint, events, clock: world.time, name: () => name, origin });
+    connectLetters(endpoint, local.deadLetters);
     const nodes = new NodeClient(endpoint.rpc);
     const ports = { local, endpoint, nodes, clock: world.time, later: mesh.later, log: SILENT };
     this.operations = new DistributedOpenOperations(ports);

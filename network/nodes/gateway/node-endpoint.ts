@@ -14,6 +14,7 @@ import type { Cut, CutDeadLetter, CutEvent, CutMessage } from "../../../api/mesh
 import type { Registry } from "../../../coordination/registry/registry.ts";
 import { indexOfAddress } from "../../../coordination/topology/address.ts";
 import { isNamedRow, sectorOf, type Topology } from "../../../coordination/topology/topology.ts";
+import type { MessageName } from "../../../mailbox/journal-entry.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import type { SharedStore } from "../../../named/stores/store.ts";
 import type { JournaledOperation } from "../../../operations/orchestrator/operation-record.ts";
@@ -76,6 +77,9 @@ export class NodeEndpoint {
   dropLetters: (messages: readonly Pick<CutMessage, "origin" | "sequence">[]) => void = () => {};
   /** Lists and journals dead letters of another node. */
   addLetters: (letters: readonly CutDeadLetter[]) => void = () => {};
+  /** Returns those of these messages or letters that are not among this node's stored dead letters. */
+  withoutLetters: <Named extends Partial<MessageName>>(all: readonly Named[]) => readonly Named[] =
+    (all) => all;
   /** Returns the check for a dead letter's replay that begins now; undefined without a journal. */
   beginReplay: () => ConfirmReplay | undefined = () => undefined;
   /** Whether answers to other nodes wait for {@link isCopied}. */
@@ -264,7 +268,10 @@ export class NodeEndpoint {
     const { durable } = this.gateway;
     if (durable === undefined || durable.isFailing) return false;
     this.#now();
-    for (const message of messages) durable.adopt(message, offsetMs);
+    // The lost node may not have heard that a message is a dead letter here, and journaling it again would end that letter.
+    // While the journal's copy is behind, a takeover may still delete the letter, so the message is kept.
+    const open = this.isCopied() ? this.withoutLetters(messages) : messages;
+    for (const message of open) durable.adopt(message, offsetMs);
     return durable.written();
   }
 
@@ -279,7 +286,8 @@ export class NodeEndpoint {
   async inheritLetters(letters: readonly CutDeadLetter[]): Promise<boolean> {
     if (letters.length === 0) return true;
     this.#now();
-    this.addLetters(letters);
+    // A takeover that was interrupted, here or on another node, may have brought some of them already.
+    this.addLetters(this.withoutLetters(letters));
     return (await this.gateway.durable?.lettersWritten()) ?? false;
   }
 

@@ -8,9 +8,11 @@ import {
 } from "../../../actors/inspection/replay-all.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { DeadLetters } from "../../../api/mesh/dead-letter-api.ts";
+import type { MessageName } from "../../../mailbox/journal-entry.ts";
 import type { NamedClient } from "../../../named/client.ts";
 import { realPause } from "../../../platform/scheduler.ts";
 import { type Gossip, sumCounts } from "../gateway/gossip.ts";
+import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { NodeClient } from "./node-client.ts";
 
 /** Letters in one answer to `letters.match`. */
@@ -18,6 +20,17 @@ const PAGE = 10_000;
 /** How often a deletion is tried while dead letters move between nodes, and the pause between two attempts, ms. */
 const DELETE_ATTEMPTS = 100;
 const RETRY_MS = 100;
+
+/** Gives the endpoint this node's stored letters, which takeovers add to and delete from. */
+export function connectLetters(endpoint: NodeEndpoint, letters: DeadLetterStore): void {
+  endpoint.dropLetters = (messages) => letters.drop(messages);
+  endpoint.addLetters = (added) => letters.restore(added, true);
+  endpoint.withoutLetters = (all) => {
+    const idOf = ({ origin, sequence }: Partial<MessageName>): string => `${origin} ${sequence}`;
+    const known = new Set(letters.records().map(idOf));
+    return all.filter((each) => !known.has(idOf(each)));
+  };
+}
 
 /** The dead letters of all nodes, each labelled with its node. `replayOwn` replays one of this node's. */
 export function distributedDeadLetters(

@@ -1,4 +1,3 @@
-import type { CutDeadLetter } from "../../../api/mesh/cut.ts";
 import type { MeshServices } from "../../../api/mesh/mesh-services.ts";
 import { uncertainCall } from "../../../named/calls/uncertain-call.ts";
 import { withDeadline } from "../../../platform/promises.ts";
@@ -7,7 +6,7 @@ import { distributedActors, localRoles } from "./actors.ts";
 import { distributedAgentList } from "./agent-lists.ts";
 import { type DistributedCircuits, distributedCircuits } from "./circuits.ts";
 import { distributedConflicts } from "./conflicts.ts";
-import { distributedDeadLetters } from "./dead-letters.ts";
+import { connectLetters, distributedDeadLetters } from "./dead-letters.ts";
 import { DistributedEvents } from "./events.ts";
 import {
   type DistributedFreezer,
@@ -73,16 +72,7 @@ export function distributedServices(ports: DistributedPorts): DistributedService
     return withDeadline(replayed, REPLAY_MS, late, later);
   };
   const publishHandover = openHandover(local, nodes, ports);
-  endpoint.dropLetters = (messages) => local.deadLetters.drop(messages);
-  endpoint.addLetters = (letters) => {
-    // A takeover that was interrupted, here or on another node, may have brought some of them already.
-    const idOf = ({ origin, sequence }: CutDeadLetter): string => `${origin} ${sequence}`;
-    const known = new Set(local.deadLetters.records().map(idOf));
-    local.deadLetters.restore(
-      letters.filter((letter) => !known.has(idOf(letter))),
-      true,
-    );
-  };
+  connectLetters(endpoint, local.deadLetters);
   const operations = new DistributedOpenOperations({ ...ports, nodes });
   return {
     nodes,
