@@ -56,9 +56,7 @@ export class TurnCommit {
     if (cell.hasStagedTells) this.#outbox.staged.sendTells(cell);
     if (action?.sends !== undefined) this.#sendCalls(cell, action);
     if (cell.sendsWaiting > 0 || (cell.busy && this.lacksRoom(cell, action))) {
-      checkpoints.discard(self, snapshot);
-      // A crash may now repeat the turn.
-      for (const send of action?.unrecorded?.splice(0) ?? []) this.#outbox.record(cell, send);
+      this.#putOff(cell, snapshot, action);
       return false;
     }
 
@@ -74,6 +72,13 @@ export class TurnCommit {
     }
     if (cell.stagedIn !== undefined) this.#outbox.staged.sendAll(cell);
     return true;
+  }
+
+  /** Apart from {@link commitTurn}, which V8 compiles less well with a loop in it. */
+  #putOff(cell: AgentCell, snapshot: number, action: Commit | undefined): void {
+    this.#checkpoints.discard(cell.self, snapshot);
+    // A crash may now repeat the turn.
+    for (const send of action?.unrecorded?.splice(0) ?? []) this.#outbox.record(cell, send);
   }
 
   #isOperation({ slot }: AgentCell): boolean {
