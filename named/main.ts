@@ -8,7 +8,7 @@ import type { Receipt } from "../api/actor/receipt.ts";
 import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import type { DelegationResult, GatherResult, Operation } from "../api/mesh/operation-api.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
-import type { RunAll } from "../operations/agenda/record-sender.ts";
+import type { NamedRecords } from "../operations/agenda/record-sender.ts";
 import type { TimedCall } from "../operations/agenda/timed-call.ts";
 import type { MeshRoutes } from "../operations/orchestrator/mesh-routes.ts";
 import type { ScatterOptions } from "../operations/orchestrator/operation-plan.ts";
@@ -25,7 +25,7 @@ export interface NamedMain {
   readonly ingress: {
     scatterGather(operation: Operation, options?: ScatterOptions): Promise<GatherResult>;
     scheduleAll(call: TimedCall): Promise<unknown> | undefined;
-    serveAll(run: RunAll): void;
+    serveRecords(named: NamedRecords): void;
     delegate(task: unknown, options?: TaskOptions): Promise<DelegationResult<unknown>>;
     reserve(task: unknown, options: TaskOptions): Promise<Reservation>;
     release(id: number, end: ReservationEnd): void;

@@ -4,11 +4,12 @@ import type { Cut, CutGather } from "../api/mesh/cut.ts";
 import type { Peers } from "../api/mesh/peers.ts";
 import type { Agenda } from "../operations/agenda/agenda.ts";
 import {
+  type AgendaItem,
+  type AgendaRecord,
   decodeItem,
-  eventKeyOf,
-  isRecord,
   keyOf,
   loadsAgents,
+  recordBefore,
 } from "../operations/agenda/agenda-record.ts";
 import type { JournalKeeper } from "../operations/agenda/journal-keeper.ts";
 import type { SectorShare } from "../operations/orchestrator/gather.ts";
@@ -53,13 +54,17 @@ export class UnfinishedOperations {
     const unfinished = journal?.takeUnfinished(nowMs);
     const kept = [...(unfinished?.agenda.values() ?? [])];
     let attempts = unfinished?.attempts ?? [];
+    const unsent: AgendaRecord[] = [];
     if (journal !== undefined && unfinished !== undefined) {
       routes?.restore(unfinished.routes);
       for (const [number, bytes] of unfinished.agenda)
         if (keeper === undefined) journal.forget(number);
         else keeper.adopt(keyOf(decodeItem(bytes)), number);
-      const waitsAgain = this.#waitingAgain(agenda.nodes?.items() ?? kept, nowMs);
-      const dropped = unfinished.operations.filter(waitsAgain);
+      const items = (agenda.nodes?.items() ?? kept).map(decodeItem);
+      const dropped = unfinished.operations.filter((operation) => {
+        const record = this.#recordToBeginAgain(operation, items, nowMs);
+        return record !== undefined && unsent.push(record) > 0;
+      });
       for (const { operation } of dropped) journal.forget(operation);
       attempts = attempts.filter(
         ({ request }) => !dropped.some(({ plan }) => plan.request?.id === request.id),
@@ -70,25 +75,25 @@ export class UnfinishedOperations {
         nowMs,
       );
     }
-    agenda.start({ items: keeper === undefined ? [...kept, ...carried] : carried, attempts });
+    agenda.start({
+      items: keeper === undefined ? [...kept, ...carried] : carried,
+      attempts,
+      unsent,
+    });
     if (agenda.nodes === undefined) agenda.lead(keeper === undefined ? [] : kept);
   }
 
-  /** A test for the calls of `mesh.all` that begin again from their records: no agent has acted, and the agents have other rows now. */
-  #waitingAgain(
-    items: readonly Uint8Array[],
+  /** The record of an operation that loads its agents again: none has acted, and they have other rows now. */
+  #recordToBeginAgain(
+    { messageId, hasActs, earlier, arrivalMs }: UnfinishedOperation,
+    items: readonly AgendaItem[],
     nowMs: number,
-  ): (operation: UnfinishedOperation) => boolean {
-    const records = items.map(decodeItem).filter(isRecord);
-    const keys = new Set(
-      records.filter((each) => each.phase === "waiting" && loadsAgents(each)).map(keyOf),
-    );
+  ): AgendaRecord | undefined {
     const isAlone = this.#ports.agenda.nodes === undefined;
-    return ({ plan: { request }, hasActs, earlier, arrivalMs }) => {
-      // This node's journal does not have the acts of other nodes.
-      const mayHaveActs = hasActs || (earlier?.ready ?? 0) > 0 || (!isAlone && arrivalMs <= nowMs);
-      return request !== undefined && keys.has(eventKeyOf(request)) && !mayHaveActs;
-    };
+    // This node's journal does not have the acts of other nodes.
+    if (hasActs || (earlier?.ready ?? 0) > 0 || (!isAlone && arrivalMs <= nowMs)) return undefined;
+    const record = recordBefore(items, messageId);
+    return record !== undefined && loadsAgents(record) ? record : undefined;
   }
 
   #resumeJournaled(

@@ -340,7 +340,7 @@ export class TestRun {
           "none, because the mesh started without it",
         );
     await this.stop(DRAIN_MS);
-    const from = change?.();
+    const from = change?.(given.agent ?? this.#code.agent);
     this.#code = { kinds: given.kinds ?? this.#code.kinds, agent: given.agent ?? this.#code.agent };
     await this.start(from);
     // A real move has written the routes and the waiting operations before the mesh starts.

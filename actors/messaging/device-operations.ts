@@ -1,4 +1,8 @@
-import type { ListUnreachedRequest, LoadDevicesRequest } from "../thread/control-requests.ts";
+import type {
+  ListUnreachedRequest,
+  LoadDevicesRequest,
+  WithdrawFromDevicesRequest,
+} from "../thread/control-requests.ts";
 import type { OperationPart } from "./operation-part.ts";
 
 /**
@@ -23,4 +27,5 @@ export interface DeviceOperations {
   /** These answer main's requests before an operation, and after its abort. */
   load(request: LoadDevicesRequest): object;
   listUnreached(request: ListUnreachedRequest): object;
+  withdraw(request: WithdrawFromDevicesRequest): object;
 }

@@ -42,6 +42,10 @@ export interface OperationRequestFacts {
   readonly capabilities?: readonly string[];
   /** T, if it was given as a date, ms since the epoch. */
   readonly dateMs?: number;
+  /** The schedule of which it is an occurrence. */
+  readonly schedule?: string;
+  /** The id under which devices get it, if that is not `id`. A device acts at most once for each. */
+  readonly idForDevices?: string;
 }
 
 /** The `operationId` of the operation with these facts. */

@@ -202,6 +202,17 @@ export interface ListUnreachedRequest {
   readonly from: number;
 }
 
+/** Tells a sector's devices not to act on a message that an earlier process may have sent them: each when it is connected. */
+export interface WithdrawFromDevicesRequest {
+  readonly verb: "withdraw-from-devices";
+  readonly sector: number;
+  /** Tells this withdrawal from a later one of the same operation. */
+  readonly messageId: string;
+  readonly operationId: string;
+  /** The time until its T, ms. */
+  readonly leftMs: number;
+}
+
 /** Registers or removes a death watch on the watched actor's thread. */
 export interface DeathWatchRequest {
   readonly verb: "watch" | "unwatch";
@@ -236,6 +247,7 @@ export type Request =
   | NamedRequest
   | LoadDevicesRequest
   | ListUnreachedRequest
+  | WithdrawFromDevicesRequest
   | RestartRequest
   | AbortRequest
   | { readonly verb: "join" | "leave"; readonly from: number; readonly to: number }

@@ -6,6 +6,8 @@ export type EmitListener = (event: EmittedEvent) => unknown;
 
 /** The event emitter behind `mesh.on`. */
 export class MeshListeners extends Listeners<MeshEvents> {
+  /** Called when `operationEnded` has got a listener. */
+  onEndListener: () => void = () => {};
   readonly #onEmit: ((listener: EmitListener) => () => void) | undefined;
 
   /** `onEmit` takes the listeners of `ctx.emit`, and returns the function that removes one. */
@@ -19,6 +21,7 @@ export class MeshListeners extends Listeners<MeshEvents> {
     listener: (detail: MeshEvents[E]) => void,
   ): () => void {
     if (event === "emit" && this.#onEmit) return this.#onEmit(listener as EmitListener);
+    if (event === "operationEnded") this.onEndListener();
     return super.on(event, listener);
   }
 }

@@ -6,6 +6,8 @@ import type { Verb } from "../actor/message.ts";
 export interface OpenOperation {
   /** Its `operationId`. */
   readonly id: string;
+  /** The schedule of which it is an occurrence. */
+  readonly schedule?: string;
   readonly kind: "cascade" | "scatter-gather";
   readonly verb: Verb;
   /** What it calls, if it is a call of `mesh.all` or `mesh.every`. */
@@ -30,6 +32,27 @@ export interface OpenOperation {
   readonly node?: string;
 }
 
+/** How an occurrence of a schedule has ended. */
+export interface ScheduleOutcome {
+  /** Its `operationId`. */
+  readonly id: string;
+  /** T, ms since the epoch. */
+  readonly arrivalMs: number;
+  /** The counts of its result, without the agents that caught up later. Absent if it has no result. */
+  readonly result?: { readonly status: string; readonly ready: number; readonly selected: number };
+  /** Why it did not run, or was cut off. Absent unless it is a miss. */
+  readonly miss?: string;
+}
+
+/** What the mesh has stored of a declared schedule. */
+export interface ScheduleStatus {
+  readonly name: string;
+  /** Its latest occurrence that has ended and was not cancelled; absent before the first. */
+  readonly last?: ScheduleOutcome;
+  /** Set while the schedule has run more than a day ahead of the clock. Nothing runs until this date, ms since the epoch. */
+  readonly silentUntilMs?: number;
+}
+
 /** A confirmed cancellation. */
 export interface CancelResult {
   readonly id: string;
@@ -50,4 +73,14 @@ export interface Operations {
    * rejects with MESH_NODES_APART if a node or the shared store cannot confirm it.
    */
   cancel(id: string): Promise<CancelResult>;
+  /** The declared schedules, in the order of the option `schedules`. */
+  schedules(): readonly ScheduleStatus[];
+  /**
+   * Continues a schedule from now, after a wrong clock has let it run ahead. The occurrences from now on run, even if they ran under
+   * that clock. Resolves once that is stored.
+   *
+   * Rejects with InvalidOptionError if no schedule has this name, or if it has not run ahead of the clock. On several nodes, rejects
+   * with MESH_NODES_APART if the orchestrator's node or the shared store cannot confirm it.
+   */
+  resetSchedule(name: string): Promise<void>;
 }

@@ -4,6 +4,7 @@ import type { ArrivalErrorCounts } from "../../coordination/kpis/kpis.ts";
 import type { OperationKind } from "../../coordination/kpis/operation-record.ts";
 import type { Verb } from "../actor/message.ts";
 import type { ActorRef } from "../actor/ref.ts";
+import type { MeshEvents } from "../mesh/mesh-events.ts";
 
 /** What a cell shows of its agent, as a byte: see {@link Live.cells}. */
 export type CellColumn = "impedance" | "state" | "class" | "operation";
@@ -45,6 +46,11 @@ export interface Live {
   roleLoads(): readonly RoleLoad[];
   /** What has become of each schedule's occurrences, in the order of `schedules`. */
   scheduleCounts(): readonly ScheduleCounts[];
+  /**
+   * Calls `listener` with each later `operationEnded`, and returns the function that removes it. Unlike a listener of `mesh.on`, it
+   * does not take the events that wait for the app's first listener.
+   */
+  watchEnds(listener: (event: MeshEvents["operationEnded"]) => void): () => void;
   /** For each of the ascending `boundsMs`, how many arrivals since the start were less than that from T. */
   arrivalErrorsBelow(boundsMs: readonly number[]): ArrivalErrorCounts;
 }

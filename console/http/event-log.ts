@@ -90,7 +90,7 @@ export class EventLog {
       detail: `${formatNumber(ready)} of ${formatNumber(addressed)} READY: ${reason}`,
       operationIds,
     }));
-    on("operationEnded", endOf);
+    this.#subscriptions.push(mesh.live.watchEnds((event) => this.#add(endOf(event))));
     on("mode", ({ from, to }) => ({
       kind: "mesh",
       severity: to === "FULL" ? "info" : "warning",

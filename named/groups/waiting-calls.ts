@@ -3,19 +3,23 @@
 import type { AllOptions } from "../../api/named/all.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import type { MainParts } from "../main.ts";
+import { agentLoader, selectionLoader } from "./agent-loader.ts";
 import type { GroupCall } from "./group-calls.ts";
 import { checkAllOptions, type RunGroupCall, settingsOf } from "./group-runner.ts";
 import type { KindSelections } from "./kind-selections.ts";
 
 /** `run` carries out a call, at once or when its record's turn has come. */
 export function withWaitingCalls(
-  { main }: MainParts,
+  parts: MainParts,
   selections: KindSelections,
   run: RunGroupCall,
 ): RunGroupCall {
-  main.ingress.serveAll(({ kind, action, options }, args, send) =>
-    run({ verb: "all", kind, action, args, options, send }),
-  );
+  const { main } = parts;
+  main.ingress.serveRecords({
+    runAll: ({ kind, action, options }, args, send) =>
+      run({ verb: "all", kind, action, args, options, send }),
+    whileLoaded: selectionLoader(agentLoader(parts, selections)),
+  });
 
   async function keep(call: GroupCall): Promise<unknown> {
     const { kind, action, args } = call;

@@ -1,5 +1,6 @@
 import type { Delivery, DeviceError } from "../../api/named/devices.ts";
 import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
+import type { IndexRange } from "../../coordination/topology/placement.ts";
 import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
 import type { Activation } from "../activation.ts";
 import type { Directory } from "../directory.ts";
@@ -113,6 +114,11 @@ export class OpenMessages {
   readonly #open: (OpenMessage | undefined)[];
   /** The T of each cancelled message whose device has not confirmed yet, by agent name and then message id. */
   readonly #cancels = new Map<string, Map<string, number>>();
+  /** See {@link withdrawFromAll}. Each has the names of the devices that have confirmed it. */
+  readonly #withdrawals = new Map<
+    string,
+    { id: string; rows: IndexRange; confirmed: Set<string> }
+  >();
   #outgoing: Outgoing = [];
   #isSending = false;
   #isUnsafe = false;
@@ -281,12 +287,36 @@ export class OpenMessages {
    * have acted first.
    */
   confirmCancel(name: string, id: string, nowMs: number): void {
+    for (const withdrawal of this.#withdrawals.values())
+      if (withdrawal.id === id) withdrawal.confirmed.add(name);
     if (nowMs < (this.#cancels.get(name)?.get(id) ?? 0)) this.forgetCancel(name, id);
   }
 
   forgetCancel(name: string, id: string): void {
     const cancels = this.#cancels.get(name);
     if (cancels?.delete(id) === true && cancels.size === 0) this.#cancels.delete(name);
+  }
+
+  /**
+   * Cancels the message `id` at each device in `rows` that is connected, or connects before {@link forgetWithdrawal}. An open message
+   * with that id replaces the withdrawn one, and follows the cancellation. False if `key` is known already.
+   */
+  withdrawFromAll(key: string, id: string, rows: IndexRange): boolean {
+    if (this.#withdrawals.has(key)) return false;
+    this.#withdrawals.set(key, { id, rows, confirmed: new Set() });
+    for (let row = rows.from; row < rows.to; row++) {
+      if (this.#rows.connectionOf(row) === 0) continue;
+      this.#queue(row, id);
+      const message = this.find(row, id);
+      if (message === undefined) continue;
+      message.connection = 0;
+      this.#deliver(row, message);
+    }
+    return true;
+  }
+
+  forgetWithdrawal(key: string): void {
+    this.#withdrawals.delete(key);
   }
 
   /** Whether the device may have a message, and has not confirmed its cancellation. */
@@ -301,8 +331,11 @@ export class OpenMessages {
   /** Resends a device's cancellations and open messages. Call it when the device has come online. */
   resend(row: number, name: string): void {
     const cancels = this.#cancels.get(name);
+    const withdrawn = [...this.#withdrawals.values()]
+      .filter(({ rows, confirmed }) => rows.from <= row && row < rows.to && !confirmed.has(name))
+      .map(({ id }) => id);
     if (this.#rows.connectionOf(row) !== 0)
-      for (const id of cancels?.keys() ?? []) this.#queue(row, id);
+      for (const id of [...(cancels?.keys() ?? []), ...withdrawn]) this.#queue(row, id);
     for (let message = this.#open[row]; message !== undefined; message = message.next)
       if (cancels?.has(message.delivery.id) !== true) this.#deliver(row, message);
   }

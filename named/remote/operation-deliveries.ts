@@ -2,10 +2,12 @@ import type { DeviceOperations } from "../../actors/messaging/device-operations.
 import type {
   ListUnreachedRequest,
   LoadDevicesRequest,
+  WithdrawFromDevicesRequest,
 } from "../../actors/thread/control-requests.ts";
 import type { Delivery } from "../../api/named/devices.ts";
 import { namedRowsOf } from "../../coordination/topology/topology.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import { SectorOperationEnvelope } from "../../operations/sector/operation-envelope.ts";
 import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
 import type { Activation } from "../activation.ts";
 import type { Directory } from "../directory.ts";
@@ -182,12 +184,26 @@ export class OperationDeliveries implements DeviceOperations {
     return pageOf({ agents, listedMs: context.nowMs }, from, plan.maxPayloadBytes);
   }
 
+  withdraw({ sector, messageId, operationId, leftMs }: WithdrawFromDevicesRequest): object {
+    const { view, wheel, context } = this.#thread;
+    const key = `${sector} ${messageId}`;
+    const rows = namedRowsOf(view.topology, sector);
+    if (!this.#messages.withdrawFromAll(key, deliveryIdOf(operationId), rows)) return {};
+    wheel.schedule(
+      context.nowMs + leftMs,
+      { onTimer: () => this.#messages.forgetWithdrawal(key) },
+      0,
+    );
+    return {};
+  }
+
   /** The shared data of a part. Undefined if its payload is corrupted or gone, which the agents' turns report. */
   #sharedOf(part: SectorOperation): Shared | undefined {
     let shared = this.#shared.get(part);
     if (shared !== undefined) return shared;
     try {
-      const { id } = this.#thread.sectorCoordinator.turns.envelopeOf(part.slot, part.firstAgent);
+      const envelope = this.#thread.sectorCoordinator.turns.envelopeOf(part.slot, part.firstAgent);
+      const id = SectorOperationEnvelope.idForDevices(envelope);
       if (id !== this.#last.operationId) this.#last = { operationId: id, id: deliveryIdOf(id) };
       shared = { id: this.#last.id, deliveries: [] };
     } catch {

@@ -1,10 +1,12 @@
 /** What the agenda stores: the operations that wait or are remembered, and how far each schedule has come. */
 
 import type { OperationRequestFacts } from "../../actors/sending/shared-payloads.ts";
+import type { ScheduleOutcome } from "../../api/mesh/open-operations-api.ts";
 import type { AgentSelection, CascadeOptions, Operation } from "../../api/mesh/operation-api.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { emptyRecord, storedRecordIn } from "../orchestrator/operation-record.ts";
 import type { Asked } from "../orchestrator/operation-request.ts";
+import type { PlainResult } from "../orchestrator/plain-result.ts";
 
 /** How long after its T an event of a plan is remembered, ms. */
 export const REMEMBERED_MS = 86_400_000;
@@ -46,6 +48,12 @@ export interface AgendaRecord {
   readonly schedule?: string;
   /** For an occurrence: the time from its T to the following one, ms. */
   readonly gapMs?: number;
+  /** For an occurrence: the entries of its selection that name agents of kinds, which it loads first. */
+  readonly loads?: readonly string[];
+  /** For an occurrence: agents may act on it without a further write to the agenda. Until then it is certain that none has. */
+  readonly mayHaveActs?: true | undefined;
+  /** For an occurrence: its `operationEnded` has been reported. */
+  readonly isEnded?: true;
   /** T was given as a delay. */
   readonly isDelay: boolean;
   /** The same call may come again, so the record outlasts the operation. */
@@ -56,17 +64,51 @@ export interface AgendaRecord {
   readonly hasEarlyCatchUp?: true | undefined;
 }
 
+/** A stored T of a schedule. Both times are in ms. */
+export interface StoredTime {
+  readonly dateMs: number;
+  /** The time to the following T, or its window if there is none. */
+  readonly gapMs: number;
+}
+
 /** How far a schedule has come. */
 export interface ScheduleMark {
   readonly schedule: string;
-  /** No occurrence runs whose T is this date or earlier, ms since the epoch. */
+  /** The last T that was due, and at first the time of the declaration, ms since the epoch. No T runs that is not after it. */
   readonly afterMs: number;
-  /** Tells the messages of its occurrences from those of another mesh. */
-  readonly tag: string;
+  /** The T that comes next; null if none is known. Absent in the first format. */
+  readonly promise?: StoredTime | null;
+  readonly outcome?: ScheduleOutcome | undefined;
+}
+
+/** An `operationEnded` of an occurrence, as it is stored. */
+export interface StoredEnd {
+  readonly id: string;
+  readonly arrivalMs: number;
+  readonly result?: PlainResult;
+  readonly error?: { readonly code: string; readonly message: string };
+}
+
+/** The events of a schedule that wait for the app's first listener. */
+export interface UnheardEnds {
+  readonly unheardOf: string;
+  readonly ends: readonly StoredEnd[];
+}
+
+/** An occurrence that a new orchestrator has withdrawn, and that devices may have been told. Times are ms since the epoch. */
+export interface Withdrawal {
+  /** Its `messageId`. */
+  readonly withdrawn: string;
+  readonly ofSchedule: string;
+  readonly idForDevices: string;
+  readonly dateMs: number;
+  /** The T of the occurrence that replaces it, if there is one. */
+  readonly twinMs?: number;
+  readonly keptUntilMs: number;
 }
 
 /** Anything that the agenda stores. */
-export type AgendaItem = AgendaRecord | ScheduleMark;
+export type AgendaItem = AgendaRecord | ScheduleMark | UnheardEnds | Withdrawal;
 
 /** The journal's record of an item. Mesh snapshots and the store that nodes share have the same bytes. */
 export function encodeItem(agenda: AgendaItem): Uint8Array {
@@ -83,14 +125,31 @@ export function isRecord(item: AgendaItem): item is AgendaRecord {
   return "request" in item;
 }
 
+/** Whether an item is a schedule's mark. */
+export function isMark(item: AgendaItem): item is ScheduleMark {
+  return "afterMs" in item;
+}
+
 /** What tells the events of a plan apart, which may use one id for every day. */
 export function eventKeyOf({ id, dateMs = 0 }: OperationRequestFacts): string {
   return `${id} ${Math.round(dateMs)}`;
 }
 
-/** The key under which an item is stored. That of a mark has no space, so it is no event's. */
+/** The key under which an item is stored. Only that of a record has a space, and a schedule's name has no colon. */
 export function keyOf(item: AgendaItem): string {
-  return isRecord(item) ? eventKeyOf(item.request) : item.schedule;
+  if (isRecord(item)) return eventKeyOf(item.request);
+  if (isMark(item)) return item.schedule;
+  return "withdrawn" in item ? `withdrawn:${item.withdrawn}` : `unheard:${item.unheardOf}`;
+}
+
+/** Whether a key is that of a mark. */
+export function isKeyOfMark(key: string): boolean {
+  return !/[ :]/.test(key);
+}
+
+/** When a record's acts are due, ms since the epoch. */
+export function dueDateOf({ request, operation }: AgendaRecord): number {
+  return request.dateMs - (operation.aheadMs ?? 0);
 }
 
 /** When a record's window ends, ms since the epoch. */
@@ -104,9 +163,29 @@ export function expiryOf(record: AgendaRecord): number {
   return Math.max(windowEndOf(record), rememberedMs);
 }
 
-/** Whether it calls named agents that it must load first. It then stays a waiting record until they have acted. */
-export function loadsAgents({ all }: AgendaRecord): boolean {
-  return all?.isRemote === false;
+/** Whether it calls named agents that it must load first. Their rows last only as long as the process. */
+export function loadsAgents({ all, loads }: AgendaRecord): boolean {
+  return all?.isRemote === false || loads !== undefined;
+}
+
+/**
+ * The record of an attempt for which the journal has no act, as it was before that attempt. Undefined if `items` have none, or show
+ * that its acts were under way.
+ */
+export function recordBefore(
+  items: readonly AgendaItem[],
+  messageId: string,
+): AgendaRecord | undefined {
+  const record = items.filter(isRecord).find((each) => each.messageId === messageId);
+  if (record === undefined || record.phase === "cancelled" || record.hasEarlyCatchUp)
+    return undefined;
+  // Such a call stays a waiting record until it has ended.
+  if (record.all?.isRemote === false && record.phase === "begun") return undefined;
+  if (record.schedule === undefined) return { ...record, phase: "waiting", missing: undefined };
+  const mark = items.filter(isMark).find(({ schedule }) => schedule === record.schedule);
+  // An occurrence that waits is not stored. The next orchestrator withdraws this one.
+  const isDue = record.isEnded || (mark !== undefined && mark.afterMs >= record.request.dateMs);
+  return isDue ? undefined : { ...record, mayHaveActs: undefined };
 }
 
 /** What a call with the record's id is compared with. */

@@ -35,17 +35,17 @@ export class AgendaStore {
   readonly #items = new Map<string, { readonly item: AgendaItem; readonly bytes: number }>();
   #bytes = 0;
 
-  get records(): AgendaRecord[] {
-    return Array.from(this.#items.values(), ({ item }) => item).filter(isRecord);
+  get items(): AgendaItem[] {
+    return Array.from(this.#items.values(), ({ item }) => item);
   }
 
-  get marks(): ScheduleMark[] {
-    return [...this.#items.values()].flatMap(({ item }) => (isRecord(item) ? [] : [item]));
+  get records(): AgendaRecord[] {
+    return this.items.filter(isRecord);
   }
 
   /** The items that a mesh snapshot has. */
   get lasting(): AgendaItem[] {
-    return [...this.marks, ...this.records.filter((record) => !isUnbegunOccurrence(record))];
+    return this.items.filter((item) => !isRecord(item) || !isUnbegunOccurrence(item));
   }
 
   recordOf(request: OperationRequestFacts): AgendaRecord | undefined {
@@ -66,8 +66,7 @@ export class AgendaStore {
    * MESH_TOO_MANY_OPERATIONS if there is none, and PayloadTooLargeError.
    */
   add(record: AgendaRecord, nowMs: number): void {
-    const { length } = encodeItem(record);
-    if (length > this.#maxBytes) throw new PayloadTooLargeError(length, this.#maxBytes);
+    const length = this.checkedSizeOf(record);
     while (this.#items.size >= MAX_RECORDS || this.#bytes + length > MAX_BYTES) {
       const oldest = this.records.find(
         (each) => each.phase !== "waiting" && !each.schedule && windowEndOf(each) < nowMs,
@@ -80,6 +79,13 @@ export class AgendaStore {
       this.remove(oldest);
     }
     this.put(record);
+  }
+
+  /** The size of a record, bytes. Throws PayloadTooLargeError if it cannot be stored. */
+  checkedSizeOf(record: AgendaRecord): number {
+    const { length } = encodeItem(record);
+    if (length > this.#maxBytes) throw new PayloadTooLargeError(length, this.#maxBytes);
+    return length;
   }
 
   /** Adds or replaces an item. False, and nothing has changed, if it is too large. */

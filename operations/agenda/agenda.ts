@@ -1,8 +1,9 @@
-import type { OperationRequestFacts } from "../../actors/sending/shared-payloads.ts";
-import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
+import type { ControlSender } from "../../actors/messaging/control-sender.ts";
+import { MeshStoppedError } from "../../api/actor/errors.ts";
 import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
+import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
+import type { ScheduleStatus } from "../../api/mesh/open-operations-api.ts";
 import type { Peers } from "../../api/mesh/peers.ts";
-import { defined } from "../../coordination/primitives/values.ts";
 import { wallNowMs, wallOffsetMs } from "../../platform/clock.ts";
 import { logFailure } from "../../platform/log-failure.ts";
 import { pauseOn } from "../../platform/promises.ts";
@@ -10,22 +11,29 @@ import type { CallOptions } from "../orchestrator/open-operations.ts";
 import { OperationEntry, type OperationResult } from "../orchestrator/operation-entry.ts";
 import { STOPPED_BUT_STORED } from "../orchestrator/operation-ports.ts";
 import type { RecoveredAttempt } from "../orchestrator/operation-record.ts";
-import { differenceOf } from "../orchestrator/operation-request.ts";
 import type { Orchestrator } from "../orchestrator/orchestrator.ts";
 import type { OrchestratorPorts } from "../orchestrator/orchestrator-ports.ts";
+import { type AgendaNodes, RESIGNED } from "./agenda-nodes.ts";
 import {
   type AgendaRecord,
   askedOf,
   decodeItem,
   encodeItem,
+  isKeyOfMark,
+  isMark,
   isRecord,
   loadsAgents,
 } from "./agenda-record.ts";
 import { AgendaStore } from "./agenda-store.ts";
 import { CatchUp } from "./catch-up.ts";
+import { DeviceWithdrawals } from "./device-withdrawals.ts";
+import { InheritedOccurrences } from "./inherited-occurrences.ts";
+import { OccurrenceEnds } from "./occurrence-ends.ts";
+import { type CheckedSchedule, Occurrences } from "./occurrences.ts";
 import { type KeepingPorts, RecordKeeping } from "./record-keeping.ts";
-import { RecordSender, type Turn } from "./record-sender.ts";
-import { type CheckedSchedule, Schedules } from "./schedules.ts";
+import { NEAR_MS, RecordRunner } from "./record-runner.ts";
+import { RecordSender } from "./record-sender.ts";
+import { Schedules } from "./schedules.ts";
 import { SelectionSurveys } from "./selection-survey.ts";
 import { checkNewEvent, recordOfCall, type TimedCall } from "./timed-call.ts";
 import { type Waiting, WaitingLine } from "./waiting-line.ts";
@@ -33,28 +41,10 @@ import { type Waiting, WaitingLine } from "./waiting-line.ts";
 /** An operation begins this long before its agents need it, ms. On several nodes, that outlasts the loss of the orchestrator's node. */
 const MARGIN_MS = 2_000;
 const NODES_MARGIN_MS = 60_000;
-/** The operating mode at the call judges an operation whose T is at most this far away, ms. */
-const NEAR_MS = 60_000;
 /** The longest timer, ms. */
 const MAX_WAIT_MS = 86_400_000;
 /** Delay before the other nodes are asked again whether they have an operation, ms. */
 const AGAIN_MS = 250;
-
-/** The reason with which an operation's callers on this node are sent to the node that leads now. */
-export const RESIGNED: MeshError = new MeshError(
-  "MESH_NODE_SILENT",
-  "this node no longer has the orchestrator's role",
-);
-
-/** What the agenda needs from the other nodes. */
-export interface AgendaNodes {
-  /** Has the orchestrator's node run a call, and follows it from there. */
-  submit(record: AgendaRecord, options: CallOptions): Promise<OperationResult>;
-  /** Whether this node is sure to have the orchestrator's role at this moment. */
-  readonly hasRole: boolean;
-  /** The encoded items in the shared store. */
-  items(): Uint8Array[];
-}
 
 /** What a process has got from the one before it. */
 export interface Inheritance {
@@ -62,6 +52,8 @@ export interface Inheritance {
   readonly items: readonly Uint8Array[];
   /** What the journal has of the attempts that had begun. */
   readonly attempts: readonly RecoveredAttempt[];
+  /** The records of the attempts that are not resumed, as they were before those: see `recordBefore`. */
+  readonly unsent: readonly AgendaRecord[];
 }
 
 /** Dependencies of {@link Agenda}. */
@@ -71,7 +63,12 @@ export interface AgendaPorts extends OrchestratorPorts {
   readonly schedules: readonly CheckedSchedule[];
   /** Whether no operation may begin: the mesh is frozen, halted or stopping. */
   isHeld(): boolean;
-  onEnded(event: MeshEvents["operationEnded"]): void;
+  /** Whether the mesh has begun to stop. */
+  isStopping(): boolean;
+  readonly requests: ControlSender;
+  readonly listeners: MeshListeners;
+  /** Gets each `operationEnded` at once, also one that waits for the app's first listener. */
+  observe(event: MeshEvents["operationEnded"]): void;
   onNeverSent: KeepingPorts["onNeverSent"];
   raise(text: string): void;
 }
@@ -91,6 +88,11 @@ export class Agenda {
   readonly #surveys: SelectionSurveys;
   readonly #catchUp: CatchUp;
   readonly #schedules: Schedules;
+  readonly #occurrences: Occurrences;
+  readonly #ends: OccurrenceEnds;
+  readonly #withdrawals: DeviceWithdrawals;
+  readonly #inheritedOccurrences: InheritedOccurrences;
+  readonly #runner: RecordRunner;
   /** Changes whenever this node begins or ceases to lead. Undefined while it does not lead. */
   #term: object | undefined;
   /** See {@link start}; undefined before that. */
@@ -99,35 +101,56 @@ export class Agenda {
   #claims = 0;
   #offsetMs = 0;
   #wasHeld = false;
+  #wasSettling = false;
   #isWoken = false;
   #cancelTimer = (): void => {};
 
   constructor(ports: AgendaPorts) {
-    const { thread, orchestrator, schedules, raise } = ports;
-    const { store } = this;
+    const { thread, orchestrator, listeners, observe } = ports;
+    const { clock } = thread.ports;
+    const base = {
+      ...ports,
+      store: this.store,
+      nodes: () => this.nodes,
+      term: () => this.#term,
+      wake: () => this.wake(),
+    };
     this.#ports = ports;
     this.#surveys = new SelectionSurveys(ports);
-    this.sender = new RecordSender(orchestrator, thread.ports.clock);
-    this.line = new WaitingLine(thread.ports.clock, this.#surveys);
-    this.#catchUp = new CatchUp({ ...ports, store, sender: this.sender, wake: () => this.wake() });
-    this.#schedules = new Schedules(schedules, {
-      ...ports,
-      store,
-      issue: (record) => this.#issue(record),
-      raise: (name, error) =>
-        raise(`the schedule ${name} has failed, and is asked again in an hour: ${error}`),
-    });
-    this.keeping = new RecordKeeping({
-      ...ports,
-      store,
-      line: this.line,
-      catchUp: this.#catchUp,
-      schedules: this.#schedules,
+    const sender = new RecordSender(orchestrator, clock);
+    const line = new WaitingLine(clock, this.#surveys);
+    const catchUp = new CatchUp({ ...base, sender });
+    const ends = new OccurrenceEnds({ ...base, clock });
+    const withdrawals = new DeviceWithdrawals(base);
+    const occurrences = new Occurrences({ ...base, withdrawals });
+    const parts = { ...base, sender, line, catchUp, ends, withdrawals, occurrences };
+    const keeping = new RecordKeeping({
+      ...parts,
+      schedules: () => this.#schedules,
       isLeading: () => this.isLeading,
       reopen: (record) => this.#adopt(record),
-      wake: () => this.wake(),
+      onEnded: (event) => {
+        observe(event);
+        listeners.emit("operationEnded", event);
+      },
     });
-    ports.open.observer = this.keeping;
+    const inherited = new InheritedOccurrences({ ...parts, keeping });
+    const issue = (record: AgendaRecord): void => this.#adopt(record);
+    const schedules = new Schedules(ports.schedules, { ...parts, keeping, inherited, issue });
+    const sendMissed = (): void => this.sendMissed();
+    this.#runner = new RecordRunner({ ...parts, keeping, inherited, schedules, sendMissed });
+    this.sender = sender;
+    this.line = line;
+    this.keeping = keeping;
+    this.#catchUp = catchUp;
+    this.#ends = ends;
+    this.#withdrawals = withdrawals;
+    this.#occurrences = occurrences;
+    this.#inheritedOccurrences = inherited;
+    this.#schedules = schedules;
+    ports.open.observer = keeping;
+    ports.open.declared = this;
+    listeners.onEndListener = () => this.wake();
   }
 
   /** Whether this node begins records. */
@@ -152,52 +175,19 @@ export class Agenda {
     return recordOfCall(call, { ...this.#ports, marginMs: this.#marginMs });
   }
 
-  /** Runs the call of a record, or joins the operation with its id. */
-  async call(
-    record: AgendaRecord,
-    { signal, timeoutMs, onProgress }: CallOptions,
-  ): Promise<OperationResult> {
-    const options = defined({ signal, timeoutMs, onProgress });
-    signal?.throwIfAborted();
-    if (!this.#ports.isRunning()) throw new MeshStoppedError();
-    return this.nodes?.submit(record, options) ?? this.callHere(record, options);
+  /** Whether the operating mode at its call judges a record. */
+  isNear({ request }: AgendaRecord): boolean {
+    return request.dateMs - this.#nowMs <= NEAR_MS;
   }
 
-  /** Runs a record's call on the node that leads, or joins the operation with its id. */
-  callHere(record: AgendaRecord, options: CallOptions): Promise<OperationResult> {
-    const { open, selector } = this.#ports;
-    const asked = askedOf(record);
-    const { dateMs: _, ...undated } = record.request;
-    const checkNew = (): void => {
-      if (this.nodes !== undefined && !this.isLeading) throw RESIGNED;
-      checkNewEvent(record, this.store.recordOf(record.request), this.#nowMs);
-    };
-    const request: OperationRequestFacts = record.isDelay ? undated : record.request;
-    return open.call({ ...asked, request }, { ...options, checkNew }, async (entry) => {
-      entry.asked = asked;
-      const listed = record.all === undefined ? selector.refresh(record.options.select) : undefined;
-      if (listed !== undefined) await listed;
-      return this.#admit(entry, record, () => this.#accept(entry, record, options));
-    });
+  /** Throws unless a record's call may begin a new operation on this node: see `checkNewEvent`. */
+  checkNew(record: AgendaRecord): void {
+    if (this.nodes !== undefined && !this.isLeading) throw RESIGNED;
+    checkNewEvent(record, this.store.recordOf(record.request), this.#nowMs);
   }
 
-  /** Checks a new call's selection, and asks the operating mode if its T is near. */
-  #admit<T>(entry: OperationEntry, record: AgendaRecord, work: () => Promise<T>): Promise<T> {
-    const { dateMs, strategy } = record.request;
-    const { selected } = this.#surveys.of(record);
-    if (dateMs - this.#nowMs > NEAR_MS) return work();
-    const request = {
-      operation: strategy === undefined ? "scatter" : "cascade",
-      agents: () => selected,
-      priority: record.operation.priority ?? 1,
-      scatters: strategy === undefined || strategy === "parallel",
-      signal: entry.controller.signal,
-      timeoutMs: record.options.timeoutMs,
-    };
-    return this.#ports.admit(request, work);
-  }
-
-  #accept(
+  /** Stores the record of an admitted call, and runs it in its turn. Throws what its selection or its size would make it throw. */
+  accept(
     entry: OperationEntry,
     record: AgendaRecord,
     { onProgress }: CallOptions,
@@ -205,70 +195,45 @@ export class Agenda {
     const { thread } = this.#ports;
     entry.controller.signal.throwIfAborted();
     if (!this.isLeading) throw this.nodes === undefined ? new MeshStoppedError() : RESIGNED;
+    this.#surveys.of(record);
     this.store.add(record, this.#nowMs);
     if (record.isDelay)
       entry.known = {
         ...entry.known,
         arrivalMs: record.request.dateMs - wallOffsetMs(thread.ports.clock),
       };
-    return this.#run(entry, record, onProgress);
-  }
-
-  /** Waits for a record's turn and runs it. It waits again if the mesh is halted or frozen before any agent has acted. */
-  async #run(
-    entry: OperationEntry,
-    first: AgendaRecord,
-    onProgress?: CallOptions["onProgress"],
-  ): Promise<OperationResult> {
-    const { selector } = this.#ports;
-    Object.assign(entry, { isRecorded: true, isStored: this.store.isStored(first) });
-    for (let record = first; ; record = this.keeping.putBack(entry, record)) {
-      entry.phase = "waiting";
-      const turn = this.line.turn({ entry, record });
-      this.wake();
-      const hasWaited = await turn;
-      try {
-        const listed =
-          record.all === undefined ? selector.refresh(record.options.select) : undefined;
-        if (listed !== undefined) await listed;
-        const dateMs = this.line.dateOf({ entry, record });
-        const start = this.#startOf({ entry, record }, dateMs, hasWaited);
-        return await this.sender.send({ entry, record, dateMs, start, onProgress });
-      } catch (error) {
-        if (!this.keeping.mayWaitAgain(entry, error)) throw error;
-      }
-    }
-  }
-
-  #startOf({ entry, record }: Waiting, dateMs: number, hasWaited: boolean): Turn["start"] {
-    const leadMs = dateMs - this.#nowMs;
-    const { catchesUp } = entry;
-    this.sendMissed();
-    return {
-      messageId: record.messageId,
-      // One busy worker would otherwise cost an event that has no caller who could repeat it.
-      hasGate: !hasWaited && !entry.isResumed && !catchesUp && leadMs > 0 && leadMs <= NEAR_MS,
-      // Acts do not wait for the disk, so the previous process may have run some that it has not stored.
-      mayRepeat: entry.isResumed && leadMs <= (record.operation.aheadMs ?? 0),
-      ...defined({ isBehind: catchesUp ? this.#catchUp.behindOf(record) : undefined }),
-    };
+    return this.#runner.run(entry, record, onProgress);
   }
 
   /** Lets the agents that are back catch up. Call it before any operation begins, which would otherwise overtake that. */
   sendMissed(): void {
-    if (!this.#isHeld()) this.#catchUp.sendDue();
+    if (!this.#isHeld() && !this.#schedules.isSettling) this.#catchUp.sendDue();
   }
 
-  /** Throws InvalidOptionError if a schedule's selection is unknown. Call it when the workers have published the kinds. */
+  /** Throws InvalidOptionError if a schedule's selection or payload is wrong. Call it when the workers have published the kinds. */
   checkSchedules(): void {
-    const { schedules, selector } = this.#ports;
-    for (const { call } of schedules)
-      selector.checkSpelling(call.options.select, call.operation.requiresCapabilities ?? []);
+    for (const schedule of this.#ports.schedules) this.#occurrences.check(schedule);
+  }
+
+  /** See `Operations.schedules`. */
+  schedules(): readonly ScheduleStatus[] {
+    const items = this.isLeading
+      ? this.store.items
+      : this.nodes?.items(isKeyOfMark).map(decodeItem);
+    return this.#schedules.statusOf(items?.filter(isMark) ?? []);
+  }
+
+  /** See `Operations.resetSchedule`. Call it on the node that leads. */
+  async resetSchedule(name: string): Promise<void> {
+    if (!this.isLeading) throw this.nodes === undefined ? new MeshStoppedError() : RESIGNED;
+    await this.#schedules.reset(name);
+    await this.store.keeper?.written();
   }
 
   /** Call it once, when the mesh runs and has resumed its operations. */
   start(inherited: Inheritance): void {
     this.#inherited = inherited;
+    this.#ends.start();
   }
 
   /** Whether it can {@link lead}. */
@@ -287,7 +252,7 @@ export class Agenda {
     const { store, keeping, line } = this;
     const { open, thread, raise } = this.#ports;
     const inherited = this.#inherited as Inheritance;
-    this.#inherited = { items: [], attempts: [] };
+    this.#inherited = { items: [], attempts: [], unsent: [] };
     this.#term = {};
     for (const bytes of items) store.adopt(decodeItem(bytes), bytes.length);
     for (const item of inherited.items.map(decodeItem))
@@ -295,7 +260,10 @@ export class Agenda {
         raise(
           `the operation ${item.request.id} is too large for this mesh to store, and does not run`,
         );
-    this.#schedules.begin(this.#nowMs);
+    if (this.nodes === undefined) for (const record of inherited.unsent) store.put(record);
+    this.#ends.begin();
+    this.#withdrawals.begin();
+    this.#inheritedOccurrences.begin();
     for (const record of store.records) this.#catchUp.adopt(record);
     // On several nodes, another node may have led meanwhile, and know better.
     for (const attempt of inherited.attempts)
@@ -308,24 +276,10 @@ export class Agenda {
     for (const record of store.records) {
       if (record.phase === "waiting" && keeping.isOpen(record)) keeping.markBegun(record);
       else if (record.phase === "waiting") this.#adopt(record);
-      else if (this.#isOutdated(record)) keeping.withdraw(record);
     }
+    this.#schedules.begin();
     keeping.review();
     this.#check();
-  }
-
-  /** Whether an occurrence has begun early, as for devices, and this release's schedule no longer makes it. */
-  #isOutdated(record: AgendaRecord): boolean {
-    const { schedule, phase, request } = record;
-    if (schedule === undefined || phase !== "begun" || request.dateMs <= this.#nowMs) return false;
-    const isSame = (made: AgendaRecord): boolean =>
-      !differenceOf(askedOf(record), request.dateMs, askedOf(made));
-    return !this.#schedules.makes(record, isSame);
-  }
-
-  #issue(occurrence: AgendaRecord): void {
-    this.store.add(occurrence, this.#nowMs);
-    this.#adopt(occurrence);
   }
 
   /** Makes a record wait that has no caller. */
@@ -334,12 +288,13 @@ export class Agenda {
     const begin = (): void => {
       const entry = OperationEntry.resumed(record.request.id, askedOf(record), "waiting");
       // Its end is reported by `operationEnded`.
-      open.run(entry, undefined, () => this.#run(entry, record)).catch(() => {});
+      open.run(entry, undefined, () => this.#runner.run(entry, record)).catch(() => {});
     };
-    if (this.nodes === undefined) begin();
+    // An occurrence is stored as begun before any node gets it.
+    if (this.nodes === undefined || record.schedule !== undefined) begin();
     else void this.#claim(record, begin);
     // Devices that the mesh has not listed yet would be told T only shortly before it.
-    if (record.all === undefined && this.nodes === undefined)
+    if (record.all === undefined && (this.nodes === undefined || record.schedule !== undefined))
       selector.refresh(record.options.select)?.then(
         () => this.#resurvey(),
         () => {},
@@ -389,6 +344,8 @@ export class Agenda {
   #leave(error: Error, ifStored: Error): void {
     this.#term = undefined;
     this.#cancelTimer();
+    for (const record of this.store.records)
+      if (record.schedule !== undefined) this.keeping.detachUnsent(record, error);
     this.line.abandon(({ entry }) => (entry.isStored ? ifStored : error));
     this.#catchUp.abandon(error);
     this.store.clear();
@@ -432,6 +389,9 @@ export class Agenda {
     this.#surveys.forget();
     this.keeping.prune(this.#nowMs);
     this.keeping.noteSkipsSoFar();
+    this.#ends.flush();
+    this.#withdrawals.tick();
+    this.#reviewOccurrences();
     if (this.#wasHeld || wallOffsetMs(thread.ports.clock) !== this.#offsetMs) this.wake();
     this.sendMissed();
     if (this.nodes !== undefined)
@@ -444,6 +404,11 @@ export class Agenda {
             "could not list the agents that have yet to catch up",
           ),
         );
+  }
+
+  /** A stop ends operations that the next start resumes. */
+  #reviewOccurrences(): void {
+    if (!this.#ports.isStopping()) this.#schedules.review();
   }
 
   /** Has the records looked at, once for all changes of this moment. */
@@ -463,10 +428,14 @@ export class Agenda {
     const offsetMs = wallOffsetMs(thread.ports.clock);
     if (offsetMs !== this.#offsetMs) this.#schedules.reconsider();
     this.#offsetMs = offsetMs;
+    this.#ends.flush();
+    const { isSettling } = this.#schedules;
+    if (this.#wasSettling && !isSettling) this.#reviewOccurrences();
+    this.#wasSettling = isSettling;
+    const refillMs = this.#schedules.refill(nowMs, this.#isHeld());
     this.keeping.prune(nowMs);
-    const refillMs = this.#schedules.refill(nowMs);
     // The order of T needs all records.
-    this.#wasHeld = this.#isHeld() || this.#claims > 0;
+    this.#wasHeld = this.#isHeld() || this.#claims > 0 || isSettling;
     if (isPaused()) this.keeping.recall(loadsAgents);
     this.keeping.noteSkipsSoFar();
     const reviewMs = this.keeping.review();

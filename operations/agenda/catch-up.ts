@@ -39,7 +39,7 @@ export interface CatchUpPorts {
 
 /** An operation that some of its agents have missed. */
 interface Missed {
-  readonly record: AgendaRecord;
+  record: AgendaRecord;
   readonly agents: MissingSet;
   selected: number;
   acted: number;
@@ -104,6 +104,12 @@ export class CatchUp {
     const missed = { record, agents, selected, acted, isAdopted, ...pace };
     this.#missed.set(keyOf(record), missed);
     return missed;
+  }
+
+  /** Continues with a record whose window has changed. */
+  replace(record: AgendaRecord): void {
+    const missed = this.#missed.get(keyOf(record));
+    if (missed !== undefined) missed.record = record;
   }
 
   /** Stores that an attempt has been sent to `sent`, and that `skipped` did not get it. */

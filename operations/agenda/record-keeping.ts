@@ -1,24 +1,32 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
-import { defined } from "../../coordination/primitives/values.ts";
 import { aheadMsOf } from "../../mailbox/operation-frame.ts";
 import { wallNowMs } from "../../platform/clock.ts";
-import { logFailure } from "../../platform/log-failure.ts";
 import type { Gather } from "../orchestrator/gather.ts";
-import type {
-  OpenOperations,
-  OperationObserver,
-  Outcome,
+import {
+  codeOf,
+  type OpenOperations,
+  type OperationObserver,
+  type Outcome,
 } from "../orchestrator/open-operations.ts";
 import type { OperationEntry } from "../orchestrator/operation-entry.ts";
+import { changes } from "../orchestrator/operation-plan.ts";
 import type { RecoveredAttempt } from "../orchestrator/operation-record.ts";
 import type { ReachedAgents } from "../orchestrator/reached-agents.ts";
 import type { ScatterGather } from "../orchestrator/scatter-gather.ts";
 import type { Skip } from "../orchestrator/skips.ts";
-import { type AgendaRecord, eventKeyOf, expiryOf, keyOf, loadsAgents } from "./agenda-record.ts";
+import {
+  type AgendaRecord,
+  askedOf,
+  eventKeyOf,
+  expiryOf,
+  keyOf,
+  windowEndOf,
+} from "./agenda-record.ts";
 import type { AgendaStore } from "./agenda-store.ts";
 import type { CatchUp } from "./catch-up.ts";
+import type { OccurrenceEnds } from "./occurrence-ends.ts";
 import type { Schedules } from "./schedules.ts";
 import { newMessageId } from "./timed-call.ts";
 import type { Waiting, WaitingLine } from "./waiting-line.ts";
@@ -29,6 +37,9 @@ const RECALLED = new MeshError(
   "the mesh was halted or frozen before the operation's T; operations shows whether it waits again",
 );
 
+const CUT_OFF = "its process or node ended at about T";
+const NO_KNOWN_ACT = `${CUT_OFF}, and its window ended before any agent was known to have acted. Devices that had been told T may have`;
+
 /** Dependencies of {@link RecordKeeping}. */
 export interface KeepingPorts {
   readonly thread: ThreadContext;
@@ -38,7 +49,8 @@ export interface KeepingPorts {
   readonly store: AgendaStore;
   readonly line: WaitingLine;
   readonly catchUp: CatchUp;
-  readonly schedules: Schedules;
+  readonly ends: OccurrenceEnds;
+  schedules(): Pick<Schedules, "needs" | "reconsider">;
   isLeading(): boolean;
   isPaused(): boolean;
   /** Makes a record wait that has no entry. */
@@ -59,8 +71,10 @@ export interface KeepingPorts {
  */
 export class RecordKeeping implements OperationObserver {
   readonly #ports: KeepingPorts;
-  /** The keys of the occurrences that are being withdrawn because their schedule has changed. */
-  readonly #outdated = new Set<string>();
+  /** The keys of the records whose operations are being withdrawn: see {@link unreported}. */
+  readonly #withdrawn = new Set<string>();
+  /** The keys of the occurrences whose acts were due when this node began to lead. */
+  readonly #cutOff = new Set<string>();
   /** The skipped agents of each first pass that have been noted as missing. They may have caught up since. */
   readonly #noted = new WeakMap<OperationEntry, Set<number>>();
 
@@ -72,7 +86,8 @@ export class RecordKeeping implements OperationObserver {
     return isRecorded && request !== undefined ? this.#ports.store.recordOf(request) : undefined;
   }
 
-  #entriesOf(record: AgendaRecord): OperationEntry[] {
+  /** The entries of a record's operation on this node. */
+  entriesOf(record: AgendaRecord): OperationEntry[] {
     const key = keyOf(record);
     return this.#ports.open
       .entriesOf(record.request.id)
@@ -84,13 +99,35 @@ export class RecordKeeping implements OperationObserver {
 
   /** Whether a record's operation is open on this node. */
   isOpen(record: AgendaRecord): boolean {
-    return this.#entriesOf(record).length > 0;
+    return this.entriesOf(record).length > 0;
+  }
+
+  /** Whether an occurrence has ended, or has reached its sectors. */
+  isSent(record: AgendaRecord): boolean {
+    if (record.phase !== "begun" || record.isEnded) return record.isEnded === true;
+    const entries = this.entriesOf(record);
+    return entries.length === 0
+      ? record.mayHaveActs === true
+      : entries.some(({ phase }) => phase !== "waiting");
   }
 
   markBegun(record: AgendaRecord): void {
     const { store } = this.#ports;
     const current = store.recordOf(record.request);
-    if (current?.phase === "waiting") store.put({ ...current, phase: "begun" });
+    if (current?.phase !== "waiting") return;
+    // One that only reads is not journaled, and can run again.
+    const mayHaveActs = current.schedule !== undefined && changes(askedOf(current));
+    store.put({ ...current, phase: "begun", ...(mayHaveActs && { mayHaveActs }) });
+  }
+
+  /** Gives an occurrence another window, ms. An attempt that has been sent keeps its own. */
+  setWindow(record: AgendaRecord, windowMs: number): void {
+    const { store, line, catchUp } = this.#ports;
+    if (record.windowMs === windowMs) return;
+    const changed = { ...record, windowMs };
+    store.put(changed);
+    line.replace(changed);
+    catchUp.replace(changed);
   }
 
   /** Takes over what the journal has of an operation that the previous process had begun. */
@@ -101,7 +138,7 @@ export class RecordKeeping implements OperationObserver {
     if (record === undefined) return;
     this.markBegun(record);
     if (record.options.catchUp !== true) return;
-    for (const entry of this.#entriesOf(record))
+    for (const entry of this.entriesOf(record))
       if (entry.asked.kind === "scatter-gather" && entry.known.messageId !== record.messageId)
         entry.isJoinable = false;
     const isNoted = record.hasEarlyCatchUp && attempt.messageId === record.messageId;
@@ -114,7 +151,12 @@ export class RecordKeeping implements OperationObserver {
     // A sector does not know of the classes that a cascade has yet to run.
     if (entry.asked.request?.strategy !== "priority-first" && line.release(entry)) wake();
     const record = this.#recordOf(entry);
-    if (record === undefined || loadsAgents(record)) return;
+    // A call of `all` that loads its agents stays a waiting record until they have acted.
+    if (record === undefined || record.all?.isRemote === false) return;
+    if (record.schedule !== undefined) {
+      this.#ports.schedules().reconsider(record.schedule);
+      wake();
+    }
     // In the cycle of the running operation's own record, so that no crash separates the two.
     this.markBegun(record);
     if (record.options.catchUp !== true) return;
@@ -163,7 +205,7 @@ export class RecordKeeping implements OperationObserver {
   }
 
   onEnding(entry: OperationEntry, outcome: Outcome): void {
-    const { store, line, catchUp, schedules, isLeading, reopen } = this.#ports;
+    const { store, line, catchUp, isLeading, reopen } = this.#ports;
     line.release(entry);
     const { aborted } = entry.controller.signal;
     const error = "error" in outcome ? outcome.error : undefined;
@@ -171,11 +213,14 @@ export class RecordKeeping implements OperationObserver {
     if (!isLeading() || (error instanceof MeshStoppedError && !aborted)) return;
     const record = this.#recordOf(entry) ?? this.#rememberUnrecorded(entry);
     if (record === undefined || (entry.phase === "catching-up" && !aborted)) return;
+    // Another node has it, and is followed.
+    const isElsewhere = entry.phase === "recovering" && codeOf(outcome) === "MESH_NOTHING_LEFT";
+    if (this.#withdrawn.has(keyOf(record)) || (isElsewhere && record.schedule !== undefined))
+      return;
     if (this.mayWaitAgain(entry, error)) {
       reopen(this.putBack(entry, record));
       return;
     }
-    const isOutdated = this.#outdated.delete(keyOf(record));
     const hasActs = entry.ready > 0 || record.request.dateMs <= this.#nowMs;
     if (aborted) catchUp.drop(record);
     else if ("result" in outcome)
@@ -190,13 +235,48 @@ export class RecordKeeping implements OperationObserver {
     const isNeeded =
       record.isRemembered || record.schedule !== undefined || ended.missing !== undefined;
     // A signal may be that of the program's shutdown, so only `cancel` keeps a plan from issuing the event again.
-    const isFree = aborted && !hasActs && (isOutdated || !entry.isWithdrawn);
+    const isFree = aborted && !hasActs && !entry.isWithdrawn && record.schedule === undefined;
     if (!isNeeded || isFree) store.remove(record);
     else store.put({ ...ended, phase: entry.isWithdrawn ? "cancelled" : "begun" });
-    if (record.schedule !== undefined && aborted) schedules.reconsider();
     if (entry.phase === "waiting" && "error" in outcome)
       this.#ports.onNeverSent({ entry, record }, outcome.error);
-    if (entry.isJoinable && !isOutdated) this.#report(entry, record, outcome);
+    if (!entry.isJoinable) return;
+    if (record.schedule === undefined) this.#report(entry, record, outcome);
+    else
+      this.endOccurrence(
+        record,
+        aborted && entry.isWithdrawn ? { error: entry.controller.signal.reason } : outcome,
+      );
+  }
+
+  /** Notes that an occurrence's acts were due when this node began to lead. */
+  noteCutOff(record: AgendaRecord): void {
+    if (!record.isEnded) this.#cutOff.add(keyOf(record));
+  }
+
+  /** Stores that an occurrence has ended, and reports that once. */
+  endOccurrence({ request }: AgendaRecord, outcome: Outcome): void {
+    const { store, ends, schedules, wake } = this.#ports;
+    const record = store.recordOf(request);
+    if (record?.schedule === undefined || record.isEnded) return;
+    const isCancelled = codeOf(outcome) === "MESH_CANCELLED";
+    store.put({ ...record, phase: isCancelled ? "cancelled" : "begun", isEnded: true });
+    schedules().reconsider(record.schedule);
+    wake();
+    const result =
+      this.#cutOff.delete(keyOf(record)) && "result" in outcome ? outcome.result : undefined;
+    const isOver = windowEndOf(record) <= this.#nowMs;
+    if (result?.ready === 0 && isOver) {
+      const error = new MeshError("MESH_NOBODY_IN_TIME", `${request.id}: ${NO_KNOWN_ACT}`);
+      ends.ended(record.schedule, request.dateMs, { error });
+      return;
+    }
+    const isCutOff =
+      result !== undefined && !result.quorum.achieved && (isOver || result.transit > 0);
+    const cutOff = isCutOff
+      ? `${CUT_OFF}, and only ${result.ready} of ${result.selected} agents are known to have acted`
+      : undefined;
+    ends.ended(record.schedule, request.dateMs, outcome, cutOff);
   }
 
   /** An operation that was stored without a record may be issued again too. */
@@ -221,14 +301,14 @@ export class RecordKeeping implements OperationObserver {
 
   #report(
     entry: OperationEntry,
-    { request: { id, dateMs }, schedule }: AgendaRecord,
+    { request: { id, dateMs } }: AgendaRecord,
     outcome: Outcome,
   ): void {
     const { onEnded, raise } = this.#ports;
     const hasNoCaller = entry.isResumed && !entry.controller.signal.aborted;
     if ("error" in outcome && hasNoCaller)
       raise(`the operation ${id} has failed: ${outcome.error.message}`);
-    onEnded({ id, arrivalMs: dateMs, ...defined({ schedule }), ...outcome });
+    onEnded({ id, arrivalMs: dateMs, ...outcome });
   }
 
   written(): Promise<void> | undefined {
@@ -283,35 +363,57 @@ export class RecordKeeping implements OperationObserver {
       phase: "waiting",
       missing: undefined,
       hasEarlyCatchUp: undefined,
+      mayHaveActs: undefined,
     };
     store.put(waiting);
     return waiting;
   }
 
-  /** Cancels an occurrence that its schedule no longer makes. The schedule may then issue another with its date. */
-  withdraw(record: AgendaRecord): void {
-    const { open, thread } = this.#ports;
-    const { id } = record.request;
-    if (!this.isOpen(record)) return;
-    this.#outdated.add(keyOf(record));
-    open
-      .cancel(id)
-      .catch(
-        logFailure(
-          thread.ports.log,
-          "error",
-          "could not cancel an occurrence of a changed schedule",
-          { operation: id },
-        ),
-      );
+  /** Runs `cancel`, and leaves the record as it is if its operation ends meanwhile. */
+  async unreported<T>(record: AgendaRecord, cancel: () => Promise<T>): Promise<T> {
+    this.#withdrawn.add(keyOf(record));
+    try {
+      return await cancel();
+    } finally {
+      this.#withdrawn.delete(keyOf(record));
+    }
+  }
+
+  /** Removes an occurrence that has not been sent, and whose window has ended. */
+  dropMissed(record: AgendaRecord, why: string): void {
+    const error = new MeshError("MESH_NOBODY_IN_TIME", `at: ${why}`);
+    for (const entry of this.entriesOf(record)) this.#ports.onNeverSent({ entry, record }, error);
+    this.forget(record);
+  }
+
+  /** Removes an occurrence without a report. It stops waiting and catching up. */
+  forget(record: AgendaRecord): void {
+    const { store, catchUp, schedules, wake } = this.#ports;
+    this.detachUnsent(
+      record,
+      new MeshError("MESH_CANCELLED", `${record.request.id} no longer waits`),
+    );
+    catchUp.drop(record);
+    store.remove(record);
+    this.#cutOff.delete(keyOf(record));
+    schedules().reconsider(record.schedule);
+    wake();
+  }
+
+  /** Ends the entries of an occurrence that have not been sent. Their end does not concern the record any more. */
+  detachUnsent(record: AgendaRecord, reason: Error): void {
+    for (const entry of this.entriesOf(record).filter(({ phase }) => phase === "waiting")) {
+      Object.assign(entry, { isRecorded: false, isStored: false, isJoinable: false });
+      entry.controller.abort(reason);
+    }
   }
 
   /** Removes the records that are no longer needed at `nowMs`, ms since the epoch. */
   prune(nowMs: number): void {
     const { store, schedules, catchUp } = this.#ports;
     for (const record of store.records) {
-      if (record.phase === "waiting" || expiryOf(record) > nowMs || this.isOpen(record)) continue;
-      schedules.retire(record);
+      if (record.phase === "waiting" || expiryOf(record) > nowMs) continue;
+      if (schedules().needs(record) || this.isOpen(record)) continue;
       catchUp.drop(record);
       store.remove(record);
     }

@@ -1,6 +1,7 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import type { GatherResult, Operation } from "../../api/mesh/operation-api.ts";
+import type { Arrival } from "../../coordination/planning/arrival-time.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { wallNowMs, wallOffsetMs } from "../../platform/clock.ts";
 import type { OperationEntry, OperationResult } from "../orchestrator/operation-entry.ts";
@@ -19,20 +20,36 @@ export type SendAll = (operation: Operation, options: ScatterOptions) => Promise
 /** Carries out a call of `mesh.all` whose turn has come. `call.options` has its `signal` and `onProgress` again. */
 export type RunAll = (call: AllCall, args: readonly unknown[], send: SendAll) => Promise<unknown>;
 
+/**
+ * Loads the named agents of these selections, and keeps them loaded until `work` has ended. `work` gets the number of those that could
+ * not be loaded.
+ */
+export type WhileLoaded = <T>(
+  selections: readonly string[],
+  signal: AbortSignal,
+  work: (unloaded: number) => Promise<T>,
+) => Promise<T>;
+
+/** What the records of a mesh with named agents need from those. */
+export interface NamedRecords {
+  readonly runAll: RunAll;
+  readonly whileLoaded: WhileLoaded;
+}
+
 /** An operation whose turn has come. */
 export interface Turn {
   readonly entry: OperationEntry;
   readonly record: AgendaRecord;
   /** T, ms since the epoch. */
   readonly dateMs: number;
-  readonly start: Omit<RecordedStart, "overdueMs">;
+  readonly start: Omit<RecordedStart, "at" | "overdueMs">;
   readonly onProgress?: ScatterOptions["onProgress"];
 }
 
 /** Turns records into calls of the orchestrator. One whose T has passed is sent at once, for the rest of its window. */
 export class RecordSender {
   /** Set in a mesh with named agents. */
-  runAll: RunAll | undefined;
+  named: NamedRecords | undefined;
   readonly #orchestrator: Orchestrator;
   readonly #clock: Clock;
 
@@ -55,7 +72,7 @@ export class RecordSender {
         ? this.#orchestrator.scatterGather(timed, options)
         : this.#orchestrator.cascade(timed, { ...options, strategy });
     }
-    if (this.runAll === undefined)
+    if (this.named === undefined)
       throw new MeshError(
         "MESH_NOBODY",
         `all: expected the kind ${all.kind}, but the mesh has no kinds`,
@@ -63,7 +80,7 @@ export class RecordSender {
     const options = { ...all.options, signal: entry.controller.signal, ...defined({ onProgress }) };
     const send: SendAll = (...args) =>
       this.#orchestrator.scatterGather(...this.#timed(turn, ...args));
-    return this.runAll(
+    return this.named.runAll(
       { ...all, options },
       operation.payload as unknown[],
       send,
@@ -89,23 +106,26 @@ export class RecordSender {
     const leftUntil = (endMs: number): number => Math.max(1, Math.floor(endMs - nowMs));
     // A delay's limits move with it when the wall clock is set.
     const stepMs = dateMs - record.request.dateMs;
+    const offsetMs = wallOffsetMs(this.#clock);
+    const atMs = dateMs - offsetMs;
     if (dateMs <= nowMs) {
-      const overdueMs = dateMs - wallOffsetMs(this.#clock);
       const timeoutMs = Math.min(MAX_WINDOW_MS, leftUntil(windowEndOf(record) + stepMs));
       return [
         // Without a time to live, each class of a priority-first cascade would have the whole rest of the window.
-        { ...operation, at: "now", hold: operation.hold ?? true, ttlMs: timeoutMs },
-        { ...options, timeoutMs, recorded: { ...start, overdueMs } },
+        { ...operation, hold: operation.hold ?? true, ttlMs: timeoutMs },
+        { ...options, timeoutMs, recorded: { ...start, at: { kind: "now" }, overdueMs: atMs } },
       ];
     }
     const leftOf = (limitMs: number | undefined): number | undefined =>
       limitMs && leftUntil(record.calledMs + stepMs + limitMs);
     const isPerClass = record.request.strategy === "priority-first";
     const timeoutMs = isPerClass ? given.timeoutMs : leftOf(given.timeoutMs);
-    const at = entry.known.arrivalMs === 0 ? dateMs : `in ${(dateMs - nowMs).toFixed(3)}ms`;
+    // Only a date follows the wall clock.
+    const isDate = entry.known.arrivalMs === 0;
+    const at: Arrival = { kind: "time", atMs, ...(isDate && { wallOffsetMs: offsetMs }) };
     return [
-      { ...operation, at, ...defined({ aheadMs, ttlMs: leftOf(ttlMs) }) },
-      { ...options, ...defined({ timeoutMs }), recorded: start },
+      { ...operation, ...defined({ aheadMs, ttlMs: leftOf(ttlMs) }) },
+      { ...options, ...defined({ timeoutMs }), recorded: { ...start, at } },
     ];
   }
 }

@@ -5,7 +5,7 @@ import { type Forecasts, questionOf } from "../orchestrator/forecasts.ts";
 import { defaultQuorum, planGather, planOperation } from "../orchestrator/operation-plan.ts";
 import { type AgendaRecord, loadsAgents } from "./agenda-record.ts";
 
-/** Time that a call of `mesh.all` gets to load its agents, and for a `prepare` that is not measured yet, ms. */
+/** Time that an operation gets to load its named agents, and for a `prepare` that is not measured yet, ms. */
 const LOAD_MS = 50_000;
 
 /** What a record's selection has at the moment. */
@@ -28,9 +28,26 @@ export class SelectionSurveys {
 
   /** Throws InvalidOptionError, MESH_NOBODY and MESH_UNSUPPORTED, as the operation would if it began now. */
   of(record: AgendaRecord): Survey {
-    const { request, operation, all } = record;
-    if (all !== undefined)
+    if (record.all !== undefined)
       return { selected: 0, longestMs: 0, noticeMs: loadsAgents(record) ? LOAD_MS : Infinity };
+    if (loadsAgents(record)) return this.#surveyWithLoads(record);
+    return this.#cached(record);
+  }
+
+  /** None of the agents that it loads may be active now. */
+  #surveyWithLoads(record: AgendaRecord): Survey {
+    const { options, operation } = record;
+    const active = this.#ports.selector.withCapabilities(
+      options.select,
+      operation.requiresCapabilities ?? [],
+    );
+    const survey =
+      active.length === 0 ? { selected: 0, longestMs: 0, noticeMs: 0 } : this.#cached(record);
+    return { ...survey, noticeMs: survey.noticeMs + LOAD_MS };
+  }
+
+  #cached(record: AgendaRecord): Survey {
+    const { request, operation } = record;
     const { readyBy, payloadWeight, aheadMs } = operation;
     const asksPeople = record.options.peopleTimeoutMs !== undefined;
     const key = JSON.stringify([request.selection, readyBy, payloadWeight, aheadMs]);

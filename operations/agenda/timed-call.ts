@@ -99,7 +99,7 @@ export function spelledRecord(
 }
 
 /** A random word. */
-export function newTag({ ports }: RecordPorts["thread"]): string {
+function newTag({ ports }: RecordPorts["thread"]): string {
   return Math.floor(ports.random.next() * 2 ** 48).toString(36);
 }
 

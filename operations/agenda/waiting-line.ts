@@ -3,7 +3,7 @@ import type { Clock } from "../../api/actor/ports.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { wallOffsetMs } from "../../platform/clock.ts";
 import type { OperationEntry } from "../orchestrator/operation-entry.ts";
-import type { AgendaRecord } from "./agenda-record.ts";
+import { type AgendaRecord, dueDateOf, keyOf } from "./agenda-record.ts";
 import type { SelectionSurveys, Survey } from "./selection-survey.ts";
 
 /** A selection is surveyed again this long before its operation would begin, ms. */
@@ -20,6 +20,9 @@ export interface Waiting {
 }
 
 interface Place extends Waiting {
+  record: AgendaRecord;
+  /** Whether its turn comes only when its acts are due. */
+  readonly hasNoNotice: boolean;
   survey: Survey;
   isSurveyFinal: boolean;
   /** Whether it has been passed over at least once. */
@@ -62,9 +65,9 @@ export class WaitingLine {
 
   /**
    * Resolves when an operation is to begin, with whether it has had to wait. Rejects with MESH_NOBODY_IN_TIME if its window has
-   * ended before that, and with the reason of its entry's signal.
+   * ended before that, and with the reason of its entry's signal. With `hasNoNotice`, it waits until its acts are due.
    */
-  turn({ entry, record }: Waiting): Promise<boolean> {
+  turn({ entry, record }: Waiting, hasNoNotice = false): Promise<boolean> {
     const { signal } = entry.controller;
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
@@ -72,6 +75,7 @@ export class WaitingLine {
       const place: Place = {
         entry,
         record,
+        hasNoNotice,
         survey: NO_AGENTS,
         isSurveyFinal: false,
         hasWaited: false,
@@ -86,6 +90,12 @@ export class WaitingLine {
       signal.addEventListener("abort", abort);
       this.#places.add(place);
     });
+  }
+
+  /** Continues with a record whose window has changed. */
+  replace(record: AgendaRecord): void {
+    for (const place of this.#places)
+      if (keyOf(place.record) === keyOf(record)) place.record = record;
   }
 
   /** Looks at all selections again. */
@@ -129,7 +139,9 @@ export class WaitingLine {
       const dateMs = this.dateOf(place);
       const endMs = dateMs + place.record.windowMs;
       if (endMs <= nowMs) {
-        place.leave({ error: windowHasEnded(place.record) });
+        // A schedule reports its own misses.
+        if (place.record.schedule === undefined)
+          place.leave({ error: windowHasEnded(place.record) });
         continue;
       }
       const isBlocked = isHeld || (dateMs <= nowMs && this.#isBehind(dateMs));
@@ -162,6 +174,7 @@ export class WaitingLine {
 
   /** When to begin an operation, or to survey its selection again. */
   #beginMs(place: Place, dateMs: number, nowMs: number, marginMs: number): number {
+    if (place.hasNoNotice) return dueDateOf(place.record);
     const dueMs = (): number => dateMs - place.survey.noticeMs - marginMs;
     if (!place.isSurveyFinal) {
       if (nowMs < dueMs() - LOOK_MS) return dueMs() - LOOK_MS;

@@ -269,6 +269,8 @@ export function liveMesh(
     loads: groupLoads(view, clock),
     roleLoads: () => roleLoads(view),
     scheduleCounts: () => schedules.list(),
+
+    watchEnds: (listener) => schedules.watchers.on("ended", listener),
     arrivalErrorsBelow: (boundsMs) => scores.arrivalErrorsBelow(boundsMs),
   };
 }

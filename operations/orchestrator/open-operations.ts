@@ -1,5 +1,6 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
+import type { ScheduleStatus } from "../../api/mesh/open-operations-api.ts";
 import type {
   CancelResult,
   GatherOptions,
@@ -68,6 +69,8 @@ export class OpenOperations implements Operations {
   /** Undefined on a mesh of one node. */
   otherNodes: OtherNodes | undefined;
   observer: OperationObserver | undefined;
+  /** Set by the agenda. */
+  declared!: Pick<Operations, "schedules" | "resetSchedule">;
   readonly #ports: OpenOperationsPorts;
   /** Each with a promise that settles when it has ended, and its end is on disk if it was cancelled. */
   readonly #entries = new Map<OperationEntry, Promise<void>>();
@@ -89,6 +92,14 @@ export class OpenOperations implements Operations {
       .filter(({ phase, missing }) => phase !== "catching-up" || !(missing && shown.has(missing)))
       .flatMap((entry) => entry.describe(nowMs, offsetMs) ?? [])
       .sort((a, b) => (a.arrivalMs ?? 0) - (b.arrivalMs ?? 0));
+  }
+
+  schedules(): readonly ScheduleStatus[] {
+    return this.declared.schedules();
+  }
+
+  resetSchedule(name: string): Promise<void> {
+    return this.declared.resetSchedule(name);
   }
 
   /** The entries, except those that another node has taken over. */
@@ -287,4 +298,9 @@ export function collectingFaults(
       if (faults.length === 0) faults.push(error);
     }
   };
+}
+
+/** The code of an outcome's error; undefined for a result, and for an error that is not the mesh's. */
+export function codeOf(outcome: Outcome): string | undefined {
+  return "error" in outcome && outcome.error instanceof MeshError ? outcome.error.code : undefined;
 }

@@ -152,6 +152,7 @@ export class OperationEntry {
     const hasActsAhead = nowMs < this.arrivalMs - (asked.aheadMs ?? 0);
     return {
       id,
+      ...defined({ schedule: asked.request?.schedule }),
       kind: asked.kind,
       verb: asked.verb,
       ...defined({ call: gathers[0]?.plan.call ?? known.call }),

@@ -235,8 +235,12 @@ export class OperationJournal {
       const operation = this.#restOf(stored, outcomes, states, nowMs);
       // If all have acted ahead, it keeps its id until T, so that a call of it does not make them act again.
       const isOpen = operation.agents.length > 0 || operation.next || operation.arrivalMs > nowMs;
-      const isResumed = Boolean(isOpen) && !hasLapsed(operation, nowMs);
-      if (isResumed) operations.push(operation);
+      const isLapsed = hasLapsed(operation, nowMs);
+      // An occurrence has no caller, so only its resumed result can say what became of it.
+      const isResumed =
+        (Boolean(isOpen) && !isLapsed) || stored.plan?.request?.schedule !== undefined;
+      const { next: _, ...ended } = operation;
+      if (isResumed) operations.push(isLapsed ? ended : operation);
       else this.forget(number);
       attempts.push(...attemptIn(topology, stored, outcomes, isResumed ? undefined : operation));
     }

@@ -50,6 +50,10 @@ export const MAX_WINDOW_MS = 86_400_000;
 
 /** How the operation of a record begins. */
 export interface RecordedStart {
+  /** It replaces the operation's `at`. */
+  readonly at: Arrival;
+  /** The selected named agents that could not be loaded. They count as failed. */
+  readonly unloaded?: number;
   /** That of its first attempt. */
   readonly messageId?: string;
   /** Whether the sectors must confirm, if it is a wave. */

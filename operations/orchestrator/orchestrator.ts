@@ -128,7 +128,7 @@ export class Orchestrator {
     const { selector } = this.#ports;
     const plan = {
       ...planOperation(operation, nowOf(this.#ports), wallOffsetMs(this.#ports.thread.ports.clock)),
-      ...defined({ request: settings.entry?.asked.request }),
+      ...defined({ at: settings.recorded?.at, request: settings.entry?.asked.request }),
     };
     settings.signal?.throwIfAborted();
     // First, because its warning explains a selection that turns out to be empty.
@@ -140,7 +140,7 @@ export class Orchestrator {
       ? selector.route(selector.selected(select, needs), select, needs)
       : selector.split(select, needs);
     checkActsAhead(this.#ports, plan, routed);
-    const { hasGate = true, mayRepeat, overdueMs } = recorded ?? {};
+    const { hasGate = true, mayRepeat, overdueMs, unloaded = 0 } = recorded ?? {};
     const attempt: Attempt = {
       plan,
       settings,
@@ -149,6 +149,7 @@ export class Orchestrator {
       isWave: isWave && hasGate,
       ...(isWave && !hasGate && { wasWave: true }),
       ...(overdueMs !== undefined && { isOverdue: true, dueMs: overdueMs }),
+      ...(unloaded > 0 && { earlier: { ready: 0, conflict: 0, failed: unloaded } }),
       ...defined({ mayRepeat }),
     };
     return { attempt, devices };

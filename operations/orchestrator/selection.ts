@@ -244,6 +244,18 @@ export class Selector {
         selectAgents(this.#view, this.#capabilities, entry);
   }
 
+  /** The entries of a selection that name agents of the app's kinds. Those agents may be stored and not active. */
+  storedIn(selection: Selection): string[] {
+    const kinds = this.#view.names?.outline.filter(({ remote }) => !remote) ?? [];
+    const capabilities = this.capabilitiesIn(selection);
+    return entriesOf(selection).filter(
+      (entry): entry is string =>
+        typeof entry === "string" &&
+        !capabilities.includes(entry) &&
+        kinds.some(({ name }) => entry.startsWith(`${name}:`)),
+    );
+  }
+
   /** The rows of `kind:*`. Other nodes' agents are as of the last `refresh`, or with `isLocal` left out. */
   activeOfKind(selection: string, isLocal: boolean): Int32Array {
     return this.#namedRows(selection, isLocal) ?? NOBODY;

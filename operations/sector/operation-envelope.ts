@@ -57,6 +57,13 @@ export class SectorOperationEnvelope implements OperationEnvelope {
     this.#agent = agent;
   }
 
+  /** The id under which devices get the operation. It is static, so that agents do not see it. */
+  static idForDevices(envelope: SectorOperationEnvelope): string {
+    const { words } = envelope.#thread.view.custody;
+    const { request } = envelope.#payloads.factsAt(words, envelope.#part.slot + SLOT_FRAME);
+    return request?.idForDevices ?? envelope.id;
+  }
+
   get localArrivalMs(): number | undefined {
     if (this.arrivalMs === undefined) return undefined;
     return this.#thread.remotes.toRemote(this.#agent, this.arrivalMs);

@@ -4,18 +4,22 @@ import { SCHEDULE_OPTIONS } from "../../actors/thread/call-options.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { knownOptions, type OptionTable } from "../../api/actor/known-options.ts";
 import type { CascadeSchedule } from "../../api/mesh/schedule-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+import { attempt, defined } from "../../coordination/primitives/values.ts";
 import { firstCronMs, nextCronMs } from "../../named/schedules/cron.ts";
-import type { CheckedSchedule } from "../../operations/agenda/schedules.ts";
+import type { CheckedSchedule } from "../../operations/agenda/occurrences.ts";
 import {
   checkStrategy,
   defaultQuorum,
   planGather,
   planOperation,
 } from "../../operations/orchestrator/operation-plan.ts";
+import { isThenable } from "../../platform/promises.ts";
 
 /** Maximum schedules of a mesh. */
 export const MAX_SCHEDULES = 1_000;
+/** See `Times.maxSteps`. An `at` may count from the last time, so a leap can shift its times. */
+const MAX_CRON_STEPS = 2_000;
+const MAX_AT_STEPS = 200_000;
 const NAME = /^[\p{L}\p{N}_-]{1,64}$/u;
 
 /** The schedules of a mesh that starts at `nowMs`, ms since the epoch. Throws InvalidOptionError. */
@@ -50,8 +54,11 @@ export function readSchedules(schedules: unknown, nowMs: number): CheckedSchedul
   });
 }
 
+/** The entries of a Map or a promise are not its properties. */
 function isObject(value: unknown): value is object {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
+  return (
+    typeof value === "object" && value !== null && !(Symbol.iterator in value) && !isThenable(value)
+  );
 }
 
 function readSchedule(name: string, schedule: CascadeSchedule, nowMs: number): CheckedSchedule {
@@ -74,7 +81,8 @@ function readSchedule(name: string, schedule: CascadeSchedule, nowMs: number): C
   return {
     name,
     nextMs: readTimes(`schedules.${name}`, schedule, nowMs),
-    payloadAt: (dateMs) => (typeof payload === "function" ? payload(new Date(dateMs)) : payload),
+    maxSteps: schedule.cron === undefined ? MAX_AT_STEPS : MAX_CRON_STEPS,
+    payload,
     call: { operation, options, strategy },
     windowMs,
   };
@@ -98,15 +106,17 @@ function readTimes(
     );
   if (timeZone !== undefined)
     throw new InvalidOptionError(`${field}.timeZone`, timeZone, "no value without cron");
-  return (afterMs) => {
-    const after = new Date(afterMs);
-    const date: unknown = at(after);
-    if (date === null) return undefined;
-    if (date instanceof Date && date > after) return date.getTime();
-    throw new InvalidOptionError(
-      `${field}.at`,
-      date,
-      `a Date after ${after.toISOString()}, or null`,
-    );
-  };
+  // A throw of `at` is an incident, because what it reads may be missing only for now.
+  const first = attempt(() => at(new Date(nowMs)));
+  checkedDate(field, first, nowMs);
+  return (afterMs) => checkedDate(field, at(new Date(afterMs)), afterMs);
+}
+
+/** What `at` has returned for `afterMs`, in ms since the epoch. Throws InvalidOptionError. */
+function checkedDate(field: string, date: unknown, afterMs: number): number | undefined {
+  if (date === null || date === undefined) return undefined;
+  if (date instanceof Date && date.getTime() > afterMs) return date.getTime();
+  if (isThenable(date)) date.then(undefined, () => {});
+  const expected = `a function that returns a Date after ${new Date(afterMs).toISOString()}, or null, and is not async`;
+  throw new InvalidOptionError(`${field}.at`, date, expected);
 }

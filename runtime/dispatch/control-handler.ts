@@ -69,6 +69,8 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
         return aborts.receive(asker, target, request);
       case "load-devices":
         return hooks.devices?.load(request) ?? {};
+      case "withdraw-from-devices":
+        return hooks.devices?.withdraw(request) ?? {};
       case "list-unreached":
         return hooks.devices?.listUnreached(request);
       case "list-named":

@@ -75,6 +75,7 @@ export function localServices(
     past: operations.past,
     gathers: main.gathers,
     agenda: operations.agenda,
+    entrance: operations.entrance,
     unfinished: operations.unfinished,
     sharedCut: main.sharedCut,
     hasSharedStore: () => conflicts.storeStatus().kind === "postgres",

@@ -5,6 +5,7 @@ import { NO_PEERS } from "../../api/mesh/peers.ts";
 import type { Live } from "../../api/services/live-api.ts";
 import { bitsOf } from "../../coordination/registry/capability.ts";
 import { Agenda } from "../../operations/agenda/agenda.ts";
+import { Entrance } from "../../operations/agenda/entrance.ts";
 import { JournalKeeper } from "../../operations/agenda/journal-keeper.ts";
 import { liveMesh } from "../../operations/history/live.ts";
 import { operationHistory } from "../../operations/history/operation-history.ts";
@@ -32,6 +33,7 @@ import { OutsideAsks } from "../../operations/tasks/outside-asks.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { UnfinishedOperations } from "../../storage/unfinished-operations.ts";
 import type { ConflictFacade } from "../../supervisors/conflicts/conflict-facade.ts";
+import { USUAL_TIMEOUT_MS } from "../../supervisors/safeguards/modes.ts";
 import type { Safeguards } from "../../supervisors/safeguards/safeguards.ts";
 import { readSchedules } from "../config/schedule-option.ts";
 import type { ThreadComponents } from "../dispatch/thread-components.ts";
@@ -54,6 +56,8 @@ export interface MainOperationsParts {
   mayOperate(): boolean;
   /** Whether a freeze or a backup has paused the running mesh. */
   isPaused(): boolean;
+  /** Whether a freeze has, on any node. */
+  isFrozen(): boolean;
   /** See `Freezer.wasFrozenSince`. */
   wasFrozenSince(sinceMs: number): boolean;
 }
@@ -64,6 +68,7 @@ export class MainOperations {
   readonly orchestrator: Orchestrator;
   readonly open: OpenOperations;
   readonly agenda: Agenda;
+  readonly entrance: Entrance;
   readonly asks: OutsideAsks;
   readonly delegations: Delegations;
   readonly tasks: MeshTasks;
@@ -98,7 +103,6 @@ export class MainOperations {
     const records = waitingRecords(() => this.agenda.line, selector);
     const schedules = readSchedules(outside.schedules, wallNowMs(clock));
     const tally = new ScheduleTally(schedules.map(({ name }) => name));
-    listeners.on("operationEnded", (event) => tally.add(event));
     this.live = liveMesh(view, gathers, this.scores, clock, records, tally);
     const operation = operationHistory(view, gathers, clock);
     // Watches after `live`, because it reads each operation's result from there.
@@ -169,11 +173,22 @@ export class MainOperations {
       peers,
       schedules,
       isHeld: () => !main.isRunning() || main.isPaused() || main.guards().modes.limits.halted,
-      onEnded: (event) => listeners.emit("operationEnded", event),
+      isStopping: () => !main.isRunning(),
+      requests,
+      listeners,
+      observe: (event) => tally.add(event),
       onNeverSent: records.ended,
       raise: main.raise,
     });
     this.agenda = agenda;
+    this.entrance = new Entrance({
+      ...orchestratorPorts,
+      orchestrator,
+      agenda,
+      admit: (request, work) => main.guards().modes.run(request, work),
+      usualMs: () => USUAL_TIMEOUT_MS * main.guards().modes.limits.patience,
+      isBackingUp: () => main.isPaused() && !main.isFrozen(),
+    });
     for (const event of ["state", "mode", "thawed"] as const)
       listeners.on(event, () => agenda.wake());
     main.route.listeners.add(() => agenda.wake());

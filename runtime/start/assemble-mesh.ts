@@ -88,7 +88,13 @@ async function openInTree(
   } catch (error) {
     if (!(error instanceof TreeChangedError)) throw error;
     const { moveDirectory } = await import("./tree-move.ts");
-    const summary = await moveDirectory(settings.dataDir as string, settings, options, error);
+    const summary = await moveDirectory(
+      settings.dataDir as string,
+      settings,
+      options,
+      behaviors,
+      error,
+    );
     return { journal: openJournal(settings, options, behaviors), summary };
   }
 }

@@ -2,10 +2,18 @@
 
 import type { Cut } from "../../api/mesh/cut.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
+import type { TreeChanges } from "../../api/mesh/tree.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
+import { planMove } from "../../coordination/topology/tree-move.ts";
+import { HELD, SKIPPED } from "../../mailbox/journal-entry.ts";
 import { readHead } from "../../named/state/record.ts";
 import { StateCodec } from "../../named/state/state-codec.ts";
-import { type AgendaItem, encodeItem } from "../../operations/agenda/agenda-record.ts";
+import {
+  type AgendaItem,
+  encodeItem,
+  keyOf,
+  recordBefore,
+} from "../../operations/agenda/agenda-record.ts";
 import { hasLapsed, storedRecordIn } from "../../operations/orchestrator/operation-record.ts";
 import { cutOfJournal } from "../../storage/journal/journal-cut.ts";
 import type { RecoveredJournal } from "../../storage/journal/journal-recovery.ts";
@@ -24,24 +32,42 @@ export function moveSnapshot(cut: Cut, to: Topology, { treeChanges }: MeshOption
   return moveCut(cut, { to, changes: treeChanges, nameOf });
 }
 
+/** The release that a journal is moved for. */
+export interface NextRelease extends Pick<Settings, "topology" | "predictor"> {
+  readonly renamed: TreeChanges["renamed"];
+  /** Whether the fixed agent in a row of `topology` has an `act`. */
+  hasAct(row: number): boolean;
+}
+
 /**
- * What a journal has for a move from the topology `from`, as a mesh snapshot. Throws MESH_JOURNAL_MISMATCH if a start at `dateMs`,
- * ms since the epoch, would resume an operation that has begun.
+ * What a journal has for a move from the topology `from`, as a mesh snapshot. An operation on which no agent has acted is only its
+ * record again. Throws MESH_JOURNAL_MISMATCH if a start at `dateMs`, ms since the epoch, would resume any other.
  */
 export function snapshotToMove(
   recovered: RecoveredJournal,
   from: Topology,
-  { topology: to, predictor }: Pick<Settings, "topology" | "predictor">,
+  { topology: to, predictor, renamed, hasAct }: NextRelease,
   dateMs: number,
 ): Cut {
-  const records = Array.from(recovered.live.operations.values(), ({ opened }) =>
-    storedRecordIn(opened.value as Uint8Array),
-  );
-  if (!records.every((record) => hasLapsed(record, dateMs)))
-    throw refusedMove(from, to, UNFINISHED);
+  const { rows } = planMove(from, to, renamed);
+  // An agent without an `act` has acted when it is READY.
+  const isAct = ([row, outcome]: [number, number]): boolean =>
+    outcome === HELD ? rows.has(row) && !hasAct(rows.get(row) as number) : outcome !== SKIPPED;
+  const records = Array.from(recovered.live.operations.values(), ({ opened, outcomes }) => ({
+    ...storedRecordIn(opened.value as Uint8Array),
+    outcomes,
+  }));
+  const items = records.flatMap((record) => (record.agenda as AgendaItem | undefined) ?? []);
+  const byKey = new Map(items.map((item) => [keyOf(item), item]));
+  for (const record of records.filter(({ plan }) => plan !== undefined)) {
+    const hasActs = (record.earlier?.ready ?? 0) > 0 || [...record.outcomes].some(isAct);
+    const before = hasActs ? undefined : recordBefore(items, record.messageId);
+    if (before !== undefined) byKey.set(keyOf(before), before);
+    else if (!hasLapsed(record, dateMs)) throw refusedMove(from, to, UNFINISHED);
+  }
   const routes = records.flatMap((record) => record.routes ?? []);
-  const agenda = records
-    .flatMap((record) => (record.agenda as AgendaItem | undefined) ?? [])
-    .map((item) => Buffer.from(encodeItem(item)).toString("base64"));
+  const agenda = Array.from(byKey.values(), (item) =>
+    Buffer.from(encodeItem(item)).toString("base64"),
+  );
   return { ...cutOfJournal(recovered, predictor, dateMs), routes, agenda };
 }

@@ -1,6 +1,8 @@
 /** Moves a data directory or a mesh snapshot to a changed tree, before the mesh starts. Loaded only for that. */
 
 import { join } from "node:path";
+import { behaviorAt } from "../../actors/cell/role-behaviors.ts";
+import type { Behavior } from "../../api/actor/behavior.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
@@ -45,8 +47,9 @@ const MAX_DROPPED = 50;
  */
 export function moveDirectory(
   dataDir: string,
-  { topology: to, predictor }: Settings,
+  { topology: to, predictor, moduleOf }: Settings,
   options: MeshOptions,
+  behaviors: readonly Behavior[],
   { stored: from, wanted }: TreeChangedError,
 ): Promise<MoveSummary> {
   return whileLocked(join(dataDir, JOURNAL_LOCK), async () => {
@@ -64,7 +67,10 @@ export function moveDirectory(
       threats = threatStore.read();
       const recovered = journal.recover();
       const dateMs = systemClock.dateMs();
-      const cut = snapshotToMove(recovered, from, { topology: to, predictor }, dateMs);
+      const hasAct = (row: number): boolean =>
+        behaviorAt(behaviors[moduleOf?.[row] ?? 0], to, row).act !== undefined;
+      const release = { topology: to, predictor, renamed: options.treeChanges?.renamed, hasAct };
+      const cut = snapshotToMove(recovered, from, release, dateMs);
       moved = moveSnapshot(cut, to, options);
       entries = moveEntries(recovered, moved.cut, dateMs);
       const resetKeys = await prepareKeys(dataDir, moved.move);

@@ -48,6 +48,8 @@ export function movedAgenda(
     const { options, operation, request, phase } = record;
     if (options.select === undefined) return [record];
     const select = [options.select].flat().flatMap((entry) => movedEntry(entry) ?? []);
+    // Its schedule has the new selection, and its cancellation or its end still counts.
+    if (select.length === 0 && record.schedule !== undefined) return [record];
     if (select.length === 0 && phase === "waiting")
       dropped.push(`the operation ${request.id}, whose agents are gone`);
     if (select.length === 0) return [];

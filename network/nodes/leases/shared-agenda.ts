@@ -78,19 +78,11 @@ export class SharedAgenda implements AgendaKeeper {
     return stored?.generation === this.#generation ? stored : {};
   }
 
-  /** The encoded items, as far as this node has seen them. */
-  items(): Uint8Array[] {
-    return [...this.#slots.values()].flatMap((slot) => {
-      const { item } = this.#contentOf(slot);
-      return item === undefined ? [] : [Buffer.from(item, "base64")];
-    });
-  }
-
-  /** The items whose keys begin with `prefix`. */
-  itemsUnder(prefix: string): Uint8Array[] {
+  /** The encoded items, as far as this node has seen them: all, or those whose keys `isMeant` accepts. */
+  items(isMeant: (key: string) => boolean = () => true): Uint8Array[] {
     return [...this.#slots.values()].flatMap((slot) => {
       const { key, item = "" } = this.#contentOf(slot);
-      return key?.startsWith(prefix) ? [Buffer.from(item, "base64")] : [];
+      return key !== undefined && isMeant(key) ? [Buffer.from(item, "base64")] : [];
     });
   }
 

@@ -1,7 +1,7 @@
 import { MeshError, MeshStoppedError } from "../../../api/actor/errors.ts";
 import type { OperationProgress, Operations } from "../../../api/mesh/operation-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
-import { type AgendaNodes, RESIGNED } from "../../../operations/agenda/agenda.ts";
+import { type AgendaNodes, RESIGNED } from "../../../operations/agenda/agenda-nodes.ts";
 import {
   type AgendaRecord,
   decodeItem,
@@ -10,6 +10,7 @@ import {
 import {
   type CallOptions,
   collectingFaults,
+  type Outcome,
 } from "../../../operations/orchestrator/open-operations.ts";
 import type { OperationResult } from "../../../operations/orchestrator/operation-entry.ts";
 import { STOPPED_BUT_STORED } from "../../../operations/orchestrator/operation-ports.ts";
@@ -37,10 +38,10 @@ export interface PassedCall extends Pick<CallOptions, "ageMs" | "timeoutMs"> {
 
 /** Dependencies of {@link DistributedAgenda}. */
 export interface DistributedAgendaPorts extends NodeParts<"endpoint" | "clock" | "later" | "log"> {
-  readonly local: Pick<LocalServices, "agenda" | "operations" | "state">;
+  readonly local: Pick<LocalServices, "agenda" | "entrance" | "operations" | "state">;
   readonly nodes: NodeClient;
   readonly results: JoinedResults;
-  readonly operations: Pick<Operations, "cancel">;
+  readonly operations: Pick<Operations, "cancel"> & Pick<AgendaNodes, "follow" | "withdraw">;
 }
 
 /**
@@ -68,6 +69,7 @@ export class DistributedAgenda implements AgendaNodes {
               "the operation was cancelled by the signal of a caller",
             ),
           ),
+      "agenda.reset": (name) => this.#resetHere(name),
       "agenda.progress": (token, progress) => this.#followers.get(token)?.(progress),
     });
   }
@@ -80,13 +82,46 @@ export class DistributedAgenda implements AgendaNodes {
     return this.#shared.isLeading && !this.#ports.endpoint.operations.lacksLease;
   }
 
-  items(): Uint8Array[] {
-    return this.#shared.items();
+  get isAlone(): boolean {
+    return this.#ports.nodes.others.length === 0;
+  }
+
+  items(isMeant?: (key: string) => boolean): Uint8Array[] {
+    return this.#ports.endpoint.agenda?.items(isMeant) ?? [];
+  }
+
+  follow(record: AgendaRecord): Promise<Outcome | undefined> {
+    return this.#ports.operations.follow(record);
+  }
+
+  withdraw(record: AgendaRecord): Promise<boolean> {
+    return this.#ports.operations.withdraw(record);
+  }
+
+  /** See `Operations.resetSchedule`. */
+  async resetSchedule(name: string): Promise<void> {
+    const { nodes } = this.#ports;
+    const node = nodes.hostOf(ORCHESTRATOR);
+    try {
+      if (node === undefined) throw RESIGNED;
+      await nodes.askOwner(node, "agenda.reset", [name], AGREE_MS);
+    } catch (error) {
+      if (!hasMoved(error)) throw error;
+      const text = `no node with the orchestrator's role has confirmed the reset of ${name}; check health, and retry`;
+      throw new MeshError("MESH_NODES_APART", text, { cause: error });
+    }
+  }
+
+  #resetHere(name: string): Promise<void> {
+    this.tick();
+    return this.#ports.local.agenda.resetSchedule(name);
   }
 
   /** The stored records with this id, as far as this node has seen them. */
   recordsOf(id: string): AgendaRecord[] {
-    return this.#ports.endpoint.agenda?.itemsUnder(`${id} `).map(decodeItem).filter(isRecord) ?? [];
+    return this.items((key) => key.startsWith(`${id} `))
+      .map(decodeItem)
+      .filter(isRecord);
   }
 
   /** Begins or ceases to lead as the orchestrator's role has moved. Called about once a second. */
@@ -159,10 +194,10 @@ export class DistributedAgenda implements AgendaNodes {
   }
 
   #callHere(record: AgendaRecord, options: CallOptions): Promise<OperationResult> {
-    const { agenda } = this.#ports.local;
+    const { agenda, entrance } = this.#ports.local;
     this.tick();
     if (!agenda.isLeading) throw RESIGNED;
-    return agenda.callHere(record, options);
+    return entrance.callHere(record, options);
   }
 
   async #pass(node: string, record: AgendaRecord, options: CallOptions): Promise<OperationResult> {

@@ -72,6 +72,7 @@ export interface Calls {
 
   /** Answers when the operation has ended. */
   "agenda.call"(call: PassedCall): OfferedResult;
+  "agenda.reset"(name: string): void;
   "agenda.abort"(token: string): void;
   "agenda.progress"(token: string, progress: OperationProgress): void;
 

@@ -6,6 +6,11 @@ import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import type { OperationResult } from "../../../operations/orchestrator/operation-entry.ts";
+import {
+  fromPlain,
+  type PlainResult,
+  toPlain,
+} from "../../../operations/orchestrator/plain-result.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { NodeClient } from "./node-client.ts";
 
@@ -21,14 +26,6 @@ export interface OfferedResult {
   readonly number: number;
   readonly bytes: number;
 }
-
-type PlainResult = Record<string, unknown> & {
-  readonly operationId: string;
-  /** Absent in the result of `mesh.all`, which is plain data. */
-  readonly plan?: readonly unknown[];
-  readonly outcomes: readonly unknown[];
-  readonly phases?: readonly { readonly result: PlainResult }[];
-};
 
 /** Sends results to other nodes, and fetches theirs. */
 export class JoinedResults {
@@ -128,36 +125,4 @@ export class JoinedResults {
       }
     });
   }
-}
-
-function toPlain(result: OperationResult): PlainResult {
-  if (!("resume" in result)) return { ...(result as PlainResult) };
-  const { resume: _, people: __, ...members } = result as OperationResult & { people?: unknown };
-  return {
-    ...members,
-    plan: [...result.plan()],
-    outcomes: [...result.outcomes()],
-    ...("phases" in result && {
-      phases: result.phases.map((phase) => ({ ...phase, result: toPlain(phase.result) })),
-    }),
-  } as PlainResult;
-}
-
-/** `phase` is the index of the result among the phases of a cascade; null for the whole. */
-function fromPlain(
-  plain: PlainResult,
-  phase: number | null,
-  resume: (phase: number | null, options?: ResumeOptions) => Promise<GatherResult>,
-): OperationResult {
-  const { plan, outcomes, phases } = plain;
-  if (plan === undefined) return plain as unknown as OperationResult;
-  return {
-    ...plain,
-    plan: () => plan.values(),
-    outcomes: () => outcomes.values(),
-    resume: (options?: ResumeOptions) => resume(phase, options),
-    ...(phases && {
-      phases: phases.map((each, i) => ({ ...each, result: fromPlain(each.result, i, resume) })),
-    }),
-  } as unknown as OperationResult;
 }

@@ -8,6 +8,7 @@ import type { MeshServices } from "../../../api/mesh/mesh-services.ts";
 import type { MeshStatus } from "../../../api/mesh/status-api.ts";
 import type { ReloadOptions, ReloadResult } from "../../../api/services/reload-api.ts";
 import type { Agenda } from "../../../operations/agenda/agenda.ts";
+import type { Entrance } from "../../../operations/agenda/entrance.ts";
 import type { PastOperations } from "../../../operations/history/past-operations.ts";
 import type { KpiRecorder } from "../../../operations/orchestrator/kpi-recorder.ts";
 import type { MeshRoutes } from "../../../operations/orchestrator/mesh-routes.ts";
@@ -72,6 +73,7 @@ export interface LocalServices extends MeshServices {
   readonly gathers: ScatterGather;
   readonly operations: OpenOperations;
   readonly agenda: Agenda;
+  readonly entrance: Entrance;
   readonly unfinished: UnfinishedOperations;
   /** The cut that this node starts from together with the other nodes. */
   readonly sharedCut: Cut | undefined;

@@ -1,8 +1,19 @@
 import { MeshError } from "../../../api/actor/errors.ts";
+import type { ScheduleStatus } from "../../../api/mesh/open-operations-api.ts";
 import type { CancelResult, OpenOperation, Operations } from "../../../api/mesh/operation-api.ts";
 import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
-import type { CallOptions, OtherNodes } from "../../../operations/orchestrator/open-operations.ts";
+import {
+  type AgendaRecord,
+  askedOf,
+  dueDateOf,
+  windowEndOf,
+} from "../../../operations/agenda/agenda-record.ts";
+import type {
+  CallOptions,
+  OtherNodes,
+  Outcome,
+} from "../../../operations/orchestrator/open-operations.ts";
 import type {
   OperationEntry,
   OperationResult,
@@ -33,7 +44,7 @@ const AGAIN_MS = 50;
 
 /** Dependencies of {@link DistributedOpenOperations}. */
 export interface OpenOperationPorts extends NodeParts<"endpoint" | "clock" | "later" | "log"> {
-  readonly local: Pick<LocalServices, "agenda" | "gathers" | "operations" | "state">;
+  readonly local: Pick<LocalServices, "agenda" | "entrance" | "gathers" | "operations" | "state">;
   readonly nodes: NodeClient;
 }
 
@@ -86,6 +97,69 @@ export class DistributedOpenOperations implements Operations, OtherNodes {
     return this.#ids.find({ id, purpose: "cancel" }, cancelAt, () =>
       Promise.reject(unknownOperation(id)),
     );
+  }
+
+  schedules(): readonly ScheduleStatus[] {
+    return this.#ports.local.operations.schedules();
+  }
+
+  resetSchedule(name: string): Promise<void> {
+    return this.agenda.resetSchedule(name);
+  }
+
+  /** See `AgendaNodes.follow`. */
+  async follow(record: AgendaRecord): Promise<Outcome | undefined> {
+    const calledMs = this.#ports.clock.nowMs() - RECENT_MS;
+    // Like a cancellation, it waits for the nodes that are starting, whose journals may have the operation.
+    const search = { id: record.request.id, purpose: "cancel", calledMs } as const;
+    const node = await this.#ids.find<string | undefined>(
+      search,
+      (found) => found,
+      async () => () => undefined,
+    );
+    if (node === undefined) return undefined;
+    try {
+      return { result: await this.#follow(node, askedOf(record), calledMs) };
+    } catch (error) {
+      const { code } = error as MeshError;
+      if (code === "MESH_NODES_APART" || hasMoved(error)) throw error;
+      return code === "MESH_UNKNOWN_OPERATION" ? undefined : { error: error as Error };
+    }
+  }
+
+  /** See `AgendaNodes.withdraw`. */
+  async withdraw(record: AgendaRecord): Promise<boolean> {
+    const {
+      messageId,
+      request: { id },
+    } = record;
+    const { clock, endpoint } = this.#ports;
+    // First, so that neither a takeover nor a journal resumes it after the cancellation has found nothing.
+    await this.ended.add({
+      messageIds: [messageId],
+      untilMs: Math.ceil(windowEndOf(record)) + CANCELLED_MS,
+    });
+    const cancelled = await this.cancel(id).catch((error) => {
+      if (error.code !== "MESH_UNKNOWN_OPERATION") throw error;
+    });
+    const isAhead = dueDateOf(record) > wallNowMs(clock);
+    // The occurrence that replaces it may have the same id.
+    if (this.ended.hasId(id)) await this.ended.freeId(id);
+    this.#recent.delete(id);
+    if (cancelled !== undefined) return cancelled.acted === 0;
+    return (
+      isAhead ||
+      !(
+        endpoint.operations.taken.records.wasReported(messageId) ||
+        (await this.#othersHad(messageId))
+      )
+    );
+  }
+
+  async #othersHad(messageId: string): Promise<boolean> {
+    const { nodes } = this.#ports;
+    const answers = nodes.others.map((node) => nodes.ask(node, "operations.had", [messageId]));
+    return (await Promise.all(answers)).includes(true);
   }
 
   async #cancelHere(id: string): Promise<CancelResult> {
@@ -173,12 +247,8 @@ export class DistributedOpenOperations implements Operations, OtherNodes {
 
   /** Whether this node must not resume a journaled operation, because another has it or it has ended. */
   async isElsewhere(messageId: string, id: string): Promise<boolean> {
-    const { nodes } = this.#ports;
-    const wasReported = async (): Promise<boolean> => {
-      if (this.ended.has(messageId, id)) return true;
-      const answers = nodes.others.map((node) => nodes.ask(node, "operations.had", [messageId]));
-      return (await Promise.all(answers)).includes(true);
-    };
+    const wasReported = async (): Promise<boolean> =>
+      this.ended.has(messageId, id) || this.#othersHad(messageId);
     // A node that has the record resumes the operation. An error here is retried by the claim.
     if (await wasReported().catch(() => false)) return true;
     return !(await this.#ids.claimJournaled(id, wasReported));

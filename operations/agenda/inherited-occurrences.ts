@@ -1,0 +1,176 @@
+import type { ThreadContext } from "../../actors/thread/context.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import { wallNowMs } from "../../platform/clock.ts";
+import { logFailure } from "../../platform/log-failure.ts";
+import { isThenable, pauseOn } from "../../platform/promises.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+import type { OpenOperations, Outcome } from "../orchestrator/open-operations.ts";
+import { differenceOf } from "../orchestrator/operation-request.ts";
+import type { AgendaNodes } from "./agenda-nodes.ts";
+import { type AgendaRecord, askedOf, dueDateOf, keyOf, loadsAgents } from "./agenda-record.ts";
+import type { AgendaStore } from "./agenda-store.ts";
+import type { DeviceWithdrawals } from "./device-withdrawals.ts";
+import { type CheckedSchedule, type Occurrences, windowOf } from "./occurrences.ts";
+import type { RecordKeeping } from "./record-keeping.ts";
+
+/** On several nodes, a withdrawal needs this long to reach the sectors, ms. */
+const WITHDRAWAL_MS = 500;
+/** A node that is alone stores that an occurrence may have acts this long before they are due, ms. It checks once a second. */
+const IMMINENT_MS = 3_000;
+/** Delay before the other nodes are asked again, ms. */
+const AGAIN_MS = 250;
+
+const LOST =
+  "its result was lost with the process or node that ran it. Some agents may have acted, so it does not run again";
+
+/** Dependencies of {@link InheritedOccurrences}. */
+export interface InheritedPorts {
+  readonly thread: ThreadContext;
+  readonly later: Scheduler;
+  readonly open: OpenOperations;
+  readonly store: AgendaStore;
+  readonly keeping: RecordKeeping;
+  readonly occurrences: Occurrences;
+  readonly withdrawals: DeviceWithdrawals;
+  nodes(): AgendaNodes | undefined;
+  /** Changes whenever this node begins or ceases to lead. */
+  term(): object | undefined;
+}
+
+/**
+ * Deals with the occurrences that an earlier orchestrator has begun. Until its acts are due, an occurrence is only its record, and is
+ * withdrawn unless this release makes the same. After that it is finished as it was sent, or reported as lost.
+ */
+export class InheritedOccurrences {
+  readonly #ports: InheritedPorts;
+  /** The keys of the records whose operations are being looked for or followed. */
+  #followed = new Set<string>();
+
+  constructor(ports: InheritedPorts) {
+    this.#ports = ports;
+  }
+
+  get #nowMs(): number {
+    return wallNowMs(this.#ports.thread.ports.clock);
+  }
+
+  /** Call it when this node begins to lead. */
+  begin(): void {
+    this.#followed = new Set();
+  }
+
+  /** Whether it is too late to withdraw a begun occurrence. */
+  hasRun(record: AgendaRecord): boolean {
+    const { store, keeping, nodes } = this.#ports;
+    const afterMs = store.markOf(record.schedule as string)?.afterMs ?? 0;
+    // An agent without an `act` has acted when it is READY, which is before T.
+    const hasActs = keeping
+      .entriesOf(record)
+      .some(({ phase, ready }) => phase === "recovering" && ready > 0);
+    if (record.request.dateMs <= afterMs || hasActs) return true;
+    const leadMs = nodes() === undefined || record.isEnded ? 0 : WITHDRAWAL_MS;
+    return (
+      (record.mayHaveActs ?? record.isEnded) === true && dueDateOf(record) - leadMs <= this.#nowMs
+    );
+  }
+
+  /** Withdraws a begun occurrence unless `schedule` makes it as it is. `twinMs` is the T that replaces it, ms since the epoch. */
+  async keepOrWithdraw(
+    record: AgendaRecord,
+    schedule: CheckedSchedule,
+    twinMs: number | undefined,
+  ): Promise<void> {
+    const term = this.#ports.term();
+    const mayStay =
+      twinMs === record.request.dateMs && dueDateOf(record) > this.#nowMs && !loadsAgents(record);
+    const verdict = mayStay && this.#isSame(record, schedule);
+    if (isThenable(verdict) ? await verdict : verdict) return;
+    if (this.#ports.term() !== term || this.hasRun(record)) return;
+    this.#ports.withdrawals.add(record, twinMs);
+    await this.#remakeOrEnd(record);
+  }
+
+  /** If `payload` fails now, what was sent is withdrawn, and the occurrence that is made again reports the failure. */
+  #isSame(record: AgendaRecord, schedule: CheckedSchedule): boolean | Promise<boolean> {
+    const {
+      request: { dateMs },
+      gapMs,
+    } = record;
+    const isSame = (made: AgendaRecord): boolean =>
+      differenceOf(askedOf(record), dateMs, askedOf(made)) === undefined;
+    try {
+      const windowMs = windowOf(schedule, gapMs);
+      const made = this.#ports.occurrences.made(schedule, { dateMs, gapMs, windowMs });
+      return made instanceof Promise ? made.then(isSame, () => false) : isSame(made);
+    } catch {
+      return false;
+    }
+  }
+
+  /** Removes the record if its operation has ended before any act, so that its schedule can make it again. */
+  async #remakeOrEnd(record: AgendaRecord): Promise<void> {
+    const { keeping } = this.#ports;
+    const isInTime = await this.withdraw(record);
+    if (isInTime === true) keeping.forget(record);
+    if (isInTime === false) keeping.endOccurrence(record, lost(record));
+  }
+
+  /** Ends an occurrence's operation on all nodes, without a report. Resolves with whether no agent has acted; undefined if this node has ceased to lead. */
+  async withdraw(record: AgendaRecord): Promise<boolean | undefined> {
+    const { open, keeping, nodes, later, thread, term } = this.#ports;
+    const { id } = record.request;
+    const cancel = async (): Promise<boolean> =>
+      nodes()?.withdraw(record) ?? (!keeping.isOpen(record) || (await open.cancel(id)).acted === 0);
+    for (const ownTerm = term(); term() === ownTerm; await pauseOn(later, AGAIN_MS)) {
+      try {
+        const isInTime = await keeping.unreported(record, cancel);
+        return term() === ownTerm ? isInTime : undefined;
+      } catch (error) {
+        const text = "could not withdraw an occurrence yet";
+        logFailure(thread.ports.log, "warn", text, { operation: id })(error);
+      }
+    }
+    return undefined;
+  }
+
+  /** Whether the store must say now that a begun occurrence may have acts. The nodes that stay act without their orchestrator. */
+  mustNoteActs(record: AgendaRecord): boolean {
+    return this.#ports.nodes()?.isAlone !== true || dueDateOf(record) - IMMINENT_MS <= this.#nowMs;
+  }
+
+  /** Looks after a begun occurrence that has not ended. Call it about once a second. */
+  review(record: AgendaRecord): void {
+    const { store, keeping, thread } = this.#ports;
+    const followed = this.#followed;
+    const key = keyOf(record);
+    const isOpen = keeping.isOpen(record);
+    const mayAct = isOpen || dueDateOf(record) > this.#nowMs;
+    if (!record.mayHaveActs && mayAct && this.mustNoteActs(record))
+      store.put({ ...record, mayHaveActs: true });
+    if (isOpen || followed.has(key)) return;
+    followed.add(key);
+    const fields = { operation: record.request.id };
+    this.#follow(record)
+      .catch(logFailure(thread.ports.log, "warn", "could not find an occurrence yet", fields))
+      .finally(() => followed.delete(key));
+  }
+
+  async #follow(first: AgendaRecord): Promise<void> {
+    const { store, keeping, nodes, term } = this.#ports;
+    const ownTerm = term();
+    const others = nodes();
+    const outcome = others && (await others.follow(first));
+    const record = store.recordOf(first.request);
+    const isUnchanged =
+      record?.messageId === first.messageId && record.phase === "begun" && !record.isEnded;
+    if (term() !== ownTerm || !isUnchanged || keeping.isOpen(record)) return;
+    if (outcome !== undefined) keeping.endOccurrence(record, outcome);
+    else if (this.hasRun(record) && dueDateOf(record) <= this.#nowMs)
+      keeping.endOccurrence(record, lost(record));
+    else await this.#remakeOrEnd(record);
+  }
+}
+
+function lost({ request: { id } }: AgendaRecord): Outcome {
+  return { error: new MeshError("MESH_CALL_UNCERTAIN", `${id}: ${LOST}`) };
+}

@@ -1,0 +1,158 @@
+import type { ThreadContext } from "../../actors/thread/context.ts";
+import { defined } from "../../coordination/primitives/values.ts";
+import { wallNowMs } from "../../platform/clock.ts";
+import { logFailure } from "../../platform/log-failure.ts";
+import { pauseOn } from "../../platform/promises.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+import type { CallOptions } from "../orchestrator/open-operations.ts";
+import type { OperationEntry, OperationResult } from "../orchestrator/operation-entry.ts";
+import type { Selector } from "../orchestrator/selection.ts";
+import type { AgendaNodes } from "./agenda-nodes.ts";
+import { type AgendaRecord, askedOf } from "./agenda-record.ts";
+import type { AgendaStore } from "./agenda-store.ts";
+import type { CatchUp } from "./catch-up.ts";
+import type { InheritedOccurrences } from "./inherited-occurrences.ts";
+import type { CheckedSchedule, Occurrences } from "./occurrences.ts";
+import type { RecordKeeping } from "./record-keeping.ts";
+import type { RecordSender, Turn } from "./record-sender.ts";
+import type { Schedules } from "./schedules.ts";
+import type { Waiting, WaitingLine } from "./waiting-line.ts";
+
+/** The operating mode at the call judges an operation whose T is at most this far away, ms. */
+export const NEAR_MS = 60_000;
+/** Delay before the shared store is asked again, ms. */
+const AGAIN_MS = 100;
+
+/** Dependencies of {@link RecordRunner}. */
+export interface RecordRunnerPorts {
+  readonly thread: ThreadContext;
+  readonly later: Scheduler;
+  readonly selector: Selector;
+  readonly store: AgendaStore;
+  readonly line: WaitingLine;
+  readonly sender: RecordSender;
+  readonly catchUp: CatchUp;
+  readonly keeping: RecordKeeping;
+  readonly occurrences: Occurrences;
+  readonly inherited: InheritedOccurrences;
+  readonly schedules: Schedules;
+  nodes(): AgendaNodes | undefined;
+  sendMissed(): void;
+  wake(): void;
+}
+
+/** Takes a record from its wait to its sectors. */
+export class RecordRunner {
+  readonly #ports: RecordRunnerPorts;
+
+  constructor(ports: RecordRunnerPorts) {
+    this.#ports = ports;
+  }
+
+  /** Waits for a record's turn and runs it. It waits again if the mesh is halted or frozen before any agent has acted. */
+  async run(
+    entry: OperationEntry,
+    first: AgendaRecord,
+    onProgress?: CallOptions["onProgress"],
+  ): Promise<OperationResult> {
+    const { store, line, keeping, wake } = this.#ports;
+    Object.assign(entry, { isRecorded: true, isStored: store.isStored(first) });
+    for (let record = first; ; record = keeping.putBack(entry, this.#current(record))) {
+      entry.phase = "waiting";
+      const turn = line.turn({ entry, record });
+      wake();
+      const hasWaited = await turn;
+      try {
+        if (record.schedule !== undefined)
+          record = await this.#beginOccurrence(entry, this.#current(record));
+        return await this.#loadAndSend({ entry, record }, hasWaited, onProgress);
+      } catch (error) {
+        if (!keeping.mayWaitAgain(entry, error)) throw error;
+      }
+    }
+  }
+
+  /** An occurrence's window may have changed. */
+  #current(record: AgendaRecord): AgendaRecord {
+    return this.#ports.store.recordOf(record.request) ?? record;
+  }
+
+  /** Makes an occurrence's payload, and returns its record with that. */
+  async #beginOccurrence(entry: OperationEntry, promised: AgendaRecord): Promise<AgendaRecord> {
+    const { store, line, occurrences, schedules, nodes, thread, wake } = this.#ports;
+    const {
+      request: { id, dateMs },
+      gapMs,
+      windowMs,
+    } = promised;
+    const { signal } = entry.controller;
+    let made: AgendaRecord;
+    try {
+      const schedule = schedules.get(promised.schedule as string) as CheckedSchedule;
+      made = await occurrences.made(schedule, { dateMs, gapMs, windowMs });
+    } catch (error) {
+      logFailure(thread.ports.log, "warn", "an occurrence has no payload", { operation: id })(
+        error,
+      );
+      // It is a miss only when it is due. Until then, a release can fix it.
+      if (line.release(entry) || signal.aborted) throw error;
+      const due = line.turn({ entry, record: promised }, true);
+      wake();
+      await due;
+      throw error;
+    }
+    signal.throwIfAborted();
+    entry.asked = askedOf(made);
+    store.put(made);
+    if (nodes() !== undefined) await this.#storeAsBegun(made, signal);
+    return made;
+  }
+
+  /** Without its record in the shared store, the next orchestrator would run the occurrence a second time. */
+  async #storeAsBegun(record: AgendaRecord, signal: AbortSignal): Promise<void> {
+    const { store, inherited, later, thread } = this.#ports;
+    const mayHaveActs = inherited.mustNoteActs(record) || undefined;
+    store.put({ ...record, phase: "begun", mayHaveActs });
+    for (; ; await pauseOn(later, AGAIN_MS)) {
+      signal.throwIfAborted();
+      try {
+        return await store.keeper?.written();
+      } catch (error) {
+        const text = "an occurrence waits for the shared store";
+        logFailure(thread.ports.log, "warn", text, { operation: record.request.id })(error);
+      }
+    }
+  }
+
+  #loadAndSend(
+    { entry, record }: Waiting,
+    hasWaited: boolean,
+    onProgress: CallOptions["onProgress"],
+  ): Promise<OperationResult> {
+    const { selector, line, sender } = this.#ports;
+    const send = async (unloaded: number): Promise<OperationResult> => {
+      const listed = record.all === undefined ? selector.refresh(record.options.select) : undefined;
+      if (listed !== undefined) await listed;
+      const dateMs = line.dateOf({ entry, record });
+      const start = { ...this.#startOf({ entry, record }, dateMs, hasWaited), unloaded };
+      return sender.send({ entry, record, dateMs, start, onProgress });
+    };
+    if (record.loads === undefined || sender.named === undefined) return send(0);
+    return sender.named.whileLoaded(record.loads, entry.controller.signal, send);
+  }
+
+  #startOf({ entry, record }: Waiting, dateMs: number, hasWaited: boolean): Turn["start"] {
+    const { thread, catchUp, sendMissed } = this.#ports;
+    const leadMs = dateMs - wallNowMs(thread.ports.clock);
+    const { catchesUp } = entry;
+    sendMissed();
+    return {
+      messageId: record.messageId,
+      // One busy worker would otherwise cost an event that has no caller who could repeat it.
+      hasGate: !hasWaited && !entry.isResumed && !catchesUp && leadMs > 0 && leadMs <= NEAR_MS,
+      // Acts do not wait for the disk, so the previous process may have run some that it has not stored.
+      mayRepeat: entry.isResumed && leadMs <= (record.operation.aheadMs ?? 0),
+      ...defined({ isBehind: catchesUp ? catchUp.behindOf(record) : undefined }),
+    };
+  }
+}
