@@ -187,6 +187,23 @@ describe("messages", () => {
     expect(mesh.sent("failed")).toMatchObject([{ id: "expired", error: { code: "MESH_EXPIRED" } }]);
   });
 
+  test("a timed message that is cancelled before its act can be replaced, and then acts once", async () => {
+    const act = vi.fn();
+    const { mesh } = await joined({ actions: { dose: { prepare: (_, litres) => litres, act } } });
+    const dose = (litres, at) =>
+      mesh.message("1", { action: "dose", args: [litres], act: true, at });
+    for (const [litres, at] of [
+      [500, 100],
+      [5, 100],
+      [1, 300],
+    ]) {
+      await mesh.send({ type: "cancel", agent: 0, id: "1" });
+      await dose(litres, at);
+      await pass(litres === 500 ? 10 : 200);
+    }
+    expect(act.mock.calls.map(([, litres]) => litres)).toEqual([5]);
+  });
+
   test("actions take calls and lists, and a prepared value stays on the device", async () => {
     const actions = {
       flash: (ctx, color = "white") => `${ctx.key} ${color}`,

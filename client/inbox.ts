@@ -38,6 +38,8 @@ interface OpenMessage {
   sleptMs: number;
   /** A handler has been called. */
   hasBegun: boolean;
+  /** It may have had its effect. What only prepares a timed act has none. */
+  hasEffect: boolean;
   readonly answers: string[];
   isCancelled: boolean;
   /** Made when a handler reads its signal, because that takes longer than most handlers. */
@@ -82,8 +84,8 @@ export class DeviceInbox {
     this.#open.get(id)?.report?.();
     const open = this.#open.get(id);
     if (open === undefined) return;
-    // A retry of its operation has the same id.
-    this.#finish(open, open.hasBegun);
+    // A retry of its operation has the same id, and so has an occurrence that replaces it.
+    this.#finish(open, open.hasEffect);
     open.isCancelled = true;
     open.abort?.abort();
     open.wake?.();
@@ -127,6 +129,7 @@ export class DeviceInbox {
       frame,
       sleptMs: sleeps.check(),
       hasBegun: false,
+      hasEffect: false,
       answers: [],
       isCancelled: false,
     };
@@ -161,6 +164,7 @@ export class DeviceInbox {
       const steps = stepsOf(this.#agent, frame);
       for (const untilMs of this.#waits(open, "prepareAt")) await this.#wait(open, untilMs);
       open.hasBegun = true;
+      open.hasEffect = frame.at === undefined || !frame.act || steps.act === undefined;
       const fromMs = clock.nowMs();
       const prepared = steps.prepare && (await this.#prepare(() => run(steps.prepare)));
       const processingMs = clock.nowMs() - fromMs;
@@ -172,6 +176,7 @@ export class DeviceInbox {
         this.#answer(open, this.#outlet.encode({ type: "ready", agent, id, value, processingMs }));
       if (!frame.act) return this.#finish(open);
       for (const untilMs of this.#waits(open, "at")) await this.#wait(open, untilMs);
+      open.hasEffect = true;
       const beganMs = clock.nowMs();
       const result = await run(steps.act, prepared);
       throwIfCancelled(open);

@@ -140,13 +140,14 @@ export class InheritedOccurrences {
 
   /** Looks after a begun occurrence that has not ended. Call it about once a second. */
   review(record: AgendaRecord): void {
-    const { store, keeping, thread } = this.#ports;
+    const { store, keeping, nodes, thread } = this.#ports;
     const followed = this.#followed;
     const key = keyOf(record);
     const isOpen = keeping.isOpen(record);
-    const mayAct = isOpen || dueDateOf(record) > this.#nowMs;
-    if (!record.mayHaveActs && mayAct && this.mustNoteActs(record))
-      store.put({ ...record, mayHaveActs: true });
+    const isAhead = dueDateOf(record) > this.#nowMs;
+    const mayHaveActs = this.mustNoteActs(record) || undefined;
+    if (nodes() !== undefined && (isOpen || isAhead) && mayHaveActs !== record.mayHaveActs)
+      store.put({ ...record, mayHaveActs });
     if (isOpen || followed.has(key)) return;
     followed.add(key);
     const fields = { operation: record.request.id };

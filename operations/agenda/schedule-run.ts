@@ -107,9 +107,10 @@ export class ScheduleRun {
     for (let dateMs = upcoming.at(0); dateMs !== undefined; dateMs = upcoming.at(0)) {
       if (this.#dueMsOf(dateMs) > this.#nowMs) break;
       const record = this.#recordAt(dateMs);
-      const isOver =
-        record !== undefined && (record.phase === "cancelled" || keeping.isSent(record));
-      if (!isOver && (isHeld || dateMs + this.#windowOf(dateMs, 1) > this.#nowMs)) break;
+      const isSent = record?.phase === "begun" && keeping.isSent(record);
+      const isOver = isSent || record?.phase === "cancelled";
+      if (isHeld && !isSent) break;
+      if (!isOver && dateMs + this.#windowOf(dateMs, 1) > this.#nowMs) break;
       if (record?.phase !== "cancelled") this.#previousMs = dateMs;
       this.#afterMs = dateMs;
       upcoming.shift();

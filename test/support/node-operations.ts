@@ -106,6 +106,11 @@ export class PumpNodes {
     });
   }
 
+  /** The node's next process starts on an empty disk. */
+  replaceDisk(name: string): void {
+    this.#disks.delete(name);
+  }
+
   kill(node: SimulatedNode): void {
     this.#disks.get(node.name).crash();
     node.die();

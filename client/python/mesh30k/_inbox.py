@@ -61,6 +61,8 @@ class _Message:
     frame: Frame
     task: asyncio.Task[None] = field(init=False)
     has_begun: bool = False
+    # What only prepares a timed act has no effect.
+    has_effect: bool = False
     answers: list[str] = field(default_factory=list)
     changed: asyncio.Event = field(default_factory=asyncio.Event)
     cancelled: threading.Event = field(default_factory=threading.Event)
@@ -109,8 +111,8 @@ class Inbox:
             self._finish(message)
             message.cancelled.set()
             message.task.cancel()
-            # A retry of its operation has the same id.
-            if not message.has_begun:
+            # A retry of its operation has the same id, and so has an occurrence that replaces it.
+            if not message.has_effect:
                 del self._finished[message_id]
 
     async def _handle(self, message: _Message) -> None:
@@ -152,12 +154,14 @@ class Inbox:
         prepare, act = (action.prepare, action.act) if isinstance(action, TimedAction) else (None, action)
         began_ms = await self._wait(message, "prepareAt", prepare if "at" in message.frame else prepare or act)
         message.has_begun = True
+        message.has_effect = "at" not in message.frame
         if prepare:
             args = [await self._call(message, prepare, args)]
         self._durations_ms.append(now_ms() - began_ms)
         if "at" in message.frame and (prepare or not message.frame.get("skipReady")):
             self._answer(message, type="ready", processingMs=self._durations_ms[-1])
         began_ms = await self._wait(message, "at", act)
+        message.has_effect = True
         report = {"type": "acted", "at": began_ms} if message.frame.get("act") else {"type": "ready"}
         self._answer(message, **report, value=await self._call(message, act, args))
 
