@@ -84,8 +84,6 @@ export interface Indicator {
   readonly unit: "share" | "ms";
   readonly count: number;
   readonly met?: boolean;
-  /** It misses its target only because callers chose a later T. */
-  readonly isDueToChosenT?: true;
   /** Share of the selected agents that were skipped, and so are not in this rate. */
   readonly skippedShare?: number | null;
 }

@@ -314,11 +314,8 @@ function kpiLine(mesh: Mesh): HealthLine {
   const { skippedShare = 0 } = lastHour.conflictRate;
   const skipped =
     skippedShare > 0 ? `; ${percentOf(skippedShare)} of the selected agents were skipped` : "";
-  if (lastHour.missed.length === 0) {
-    const isWaiting = lastHour.cascadeLatencyP95.met === false;
-    const excused = isWaiting ? ", not counting the wait for a requested T" : "";
-    return checkLine("KPIs", "ok", `none missed in ${hour}${excused}${skipped}`);
-  }
+  if (lastHour.missed.length === 0)
+    return checkLine("KPIs", "ok", `none missed in ${hour}${skipped}`);
   const missed = lastHour.missed.map((key) => {
     const { name, value = 0, target, unit } = lastHour[key];
     const format = unit === "share" ? percentOf : formatMs;

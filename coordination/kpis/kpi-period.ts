@@ -24,7 +24,10 @@ export interface KpiSet {
   readonly conflictRate: Kpi;
   /** Share of the measured time in which 95 % of the agents were active. Its `count` is the measured time, ms. */
   readonly meshAvailability: Kpi;
-  /** 95th percentile of the time to a cascade's quorum, or to the end of one that had none. */
+  /**
+   * 95th percentile of the time to a cascade's quorum, or to the end of one that had none. The wait for a T that the
+   * caller chose does not count.
+   */
   readonly cascadeLatencyP95: Kpi;
   /** The recovery that used the largest share of its scope's target: its duration, with that target. */
   readonly recoveryTime: Kpi;
@@ -33,10 +36,7 @@ export interface KpiSet {
 
 /** The indicators of the last 60 minutes. */
 export interface LastHourKpis extends KpiSet {
-  /**
-   * Keys of the indicators that miss their target. Cascade latency is not listed if it misses only because callers
-   * chose a later T.
-   */
+  /** Keys of the indicators that miss their target. */
   readonly missed: readonly KpiKey[];
 }
 
@@ -64,8 +64,8 @@ const COUNTS = [
   "quorumSkipped",
   "timedSelected",
   "timedSkipped",
-  // Cascades that missed the latency target even without their wait for a T that the caller chose.
-  "slowCascades",
+  // Nothing counts here. The place keeps the later counts at their stored positions.
+  "reserved",
   // Agents with a T that were READY, and did not report when they acted.
   "unreported",
 ] as const;
@@ -141,9 +141,7 @@ export class KpiPeriod {
     if (errors.count > 0) this.#errors = merged(this.#errors, errors);
     if (record.kind === "cascade") {
       this.#cascades ??= new Histogram();
-      const latencyMs = record.quorumMs ?? record.elapsedMs;
-      this.#cascades.add(latencyMs);
-      if (latencyMs - plannedWaitMs > CASCADE_TARGET_MS) counts.slowCascades++;
+      this.#cascades.add(Math.max(0, (record.quorumMs ?? record.elapsedMs) - plannedWaitMs));
     }
   }
 
@@ -260,9 +258,7 @@ export class KpiPeriod {
         this.#availableMs,
         this.#measuredMs,
       ),
-      cascadeLatencyP95: this.#withCause(
-        timeAtMost("cascade_latency_p95", CASCADE_TARGET_MS, cascadeMs, cascades),
-      ),
+      cascadeLatencyP95: timeAtMost("cascade_latency_p95", CASCADE_TARGET_MS, cascadeMs, cascades),
       recoveryTime: this.#recoveryTime(),
       arrivalErrorMs: {
         count: this.#errors?.count ?? 0,
@@ -274,20 +270,12 @@ export class KpiPeriod {
     };
   }
 
-  #withCause(latency: Kpi): Kpi {
-    const areCascadesSlow = this.#counts.slowCascades > (1 - CASCADE_QUANTILE) * latency.count;
-    return latency.met === false && !areCascadesSlow
-      ? { ...latency, isDueToChosenT: true }
-      : latency;
-  }
-
   /** The indicators, with the list of those that are missed. */
   judged(): LastHourKpis {
     const kpis = this.kpis();
     const { arrivalErrorMs: _, ...indicators } = kpis;
     const keys = Object.keys(indicators) as KpiKey[];
-    const isMissed = (key: KpiKey): boolean => kpis[key].met === false && !kpis[key].isDueToChosenT;
-    return { ...kpis, missed: keys.filter(isMissed) };
+    return { ...kpis, missed: keys.filter((key) => kpis[key].met === false) };
   }
 
   recoveries(): Readonly<Record<RecoveryScope, RecoveryTimes>> {

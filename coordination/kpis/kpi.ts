@@ -14,8 +14,6 @@ export interface Kpi {
   readonly count: number;
   /** Undefined while nothing has been measured. */
   readonly met: boolean | undefined;
-  /** Set if the cascade latency misses its target only because callers chose a later T. */
-  readonly isDueToChosenT?: true;
   /**
    * For a rate over operations or agents: the share, 0 to 1, of the selected agents that those operations skipped. The
    * rate says nothing about them. Absent while nothing has been measured.

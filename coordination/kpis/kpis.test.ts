@@ -329,7 +329,7 @@ describe("the last hour", () => {
     stats.addOperation(operation({ ...slow, plannedWaitMs: 1_500 }));
     stats.addOperation(operation({ ...slow, plannedWaitMs: 2_000 }));
     expect(stats.kpis(NOON).lastHour).toMatchObject({
-      cascadeLatencyP95: { met: false, isDueToChosenT: true },
+      cascadeLatencyP95: { met: true, value: expect.closeTo(600, -2) },
       missed: [],
     });
     stats.addOperation(operation({ ...slow, within50: 0 }));

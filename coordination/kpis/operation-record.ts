@@ -30,7 +30,7 @@ export interface OperationRecord {
   readonly elapsedMs: number;
   /** From the start until the quorum was READY; undefined when it never was. */
   readonly quorumMs?: number | undefined;
-  /** How much of that was the wait for a T that the caller chose. Default 0. */
+  /** The wait for a T that the caller chose, which a cascade's latency leaves out. Default 0. */
   readonly plannedWaitMs?: number;
 }
 

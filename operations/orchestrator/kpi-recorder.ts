@@ -30,8 +30,9 @@ export type ScoreAnswers = (
  * Records a mesh's KPIs: operation outcomes, availability and recovery times.
  *
  * An arrival is a hit when the agent was READY by T or within the window, and accurate within 50 ms of T; for an agent
- * that holds, the time of acting counts, and without that time it is not measured. A cascade's latency lasts until its quorum was READY and T had come. The
- * conflict rate covers operations, broadcasts, samples and delegations, but not single asks.
+ * that holds, the time of acting counts, and without that time it is not measured.
+ * A cascade's latency lasts until its quorum was READY and T had come, without the wait for a T that the caller chose.
+ * The conflict rate covers operations, broadcasts, samples and delegations, but not single asks.
  */
 export class KpiRecorder extends KpiStats {
   /** Conflicts since the start, as of each of the last minutes; the oldest first. */
@@ -159,11 +160,19 @@ export class KpiRecorder extends KpiStats {
   }
 }
 
-/** How long the attempts of an operation waited for a T that the caller chose, ms. One that reached no agent did not wait. */
+/**
+ * How long the attempts of an operation waited for a T that the caller chose, ms. That is the T of the first attempt that
+ * reached an agent. If a later phase has a later T, the mesh has chosen it.
+ */
 function plannedWaitMs(attempts: readonly Ended[]): number {
+  const sent = attempts.filter(({ nobody }) => nobody === undefined);
+  const first = sent.at(0)?.gather.plan;
+  if (first === undefined || (first.flags & OperationFlag.EARLIEST) !== 0) return 0;
   let waitMs = 0;
-  for (const { gather, nobody } of attempts)
-    if (nobody === undefined && (gather.plan.flags & OperationFlag.EARLIEST) === 0)
-      waitMs += Math.max(0, gather.plan.arrivalMs - gather.plan.createdMs);
+  for (const { gather, outcome } of sent) {
+    const untilTMs = Math.max(0, first.arrivalMs - gather.plan.createdMs);
+    // An attempt whose agents do not hold can end before T.
+    waitMs += Math.min(untilTMs, outcome.quorumMs ?? outcome.elapsedMs);
+  }
   return waitMs;
 }

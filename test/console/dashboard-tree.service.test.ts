@@ -9,7 +9,7 @@ import { testWith } from "../support/programs.ts";
 const { serveMesh } = await import(new URL("../../dist/index.js", import.meta.url).href);
 
 testWith("chromium")(
-  "the map has only the tree's agents, with their roles, and a chosen T is no miss",
+  "the map has only the tree's agents, with their roles, and the KPIs are marked as the mesh judges them",
   async () => {
     const tree = {
       line: { clusters: 4, agents: { printer: 1, till: 19 } },
@@ -49,8 +49,8 @@ testWith("chromium")(
     const labels = await page.evaluate("window.labels");
     expect(labels.filter((label) => label === "till")).toHaveLength(84);
     expect(labels.filter((label) => label.startsWith("cluster-"))).toEqual([]);
-    const isExcused = mesh.kpis().cascadeLatencyP95.isDueToChosenT === true;
-    expect(await latency.locator(".bad").count()).toBe(isExcused ? 0 : 2);
+    const isMet = mesh.kpis().cascadeLatencyP95.met;
+    expect(await latency.locator(".bad").count()).toBe(isMet ? 0 : 2);
     await page.fill("#search-input", "clerk");
     await page.keyboard.press("Enter");
     await page.locator("#agent-title", { hasText: "office/clerk-1" }).waitFor();

@@ -38,8 +38,7 @@ function row(name: string, overall: Indicator, lastHour: Indicator | undefined):
 }
 
 function cell(indicator: Indicator | undefined): HTMLElement {
-  const { value, unit, skippedShare, isDueToChosenT } = indicator ?? {};
-  const met = isDueToChosenT ?? indicator?.met;
+  const { value, unit, met, skippedShare } = indicator ?? {};
   // A symbol as well as a colour, for colour-blind users.
   const mark = met === undefined ? "" : met ? "✓" : "✕";
   const said = met === undefined ? "not measured yet" : met ? "met" : "missed";
@@ -49,7 +48,6 @@ function cell(indicator: Indicator | undefined): HTMLElement {
     unit === "share" ? share(value, 2) : milliseconds(value),
     element("span", { class: met ? "kpi-mark good" : "kpi-mark", "aria-hidden": "true" }, mark),
     element("span", { class: "hidden" }, ` ${said} `),
-    isDueToChosenT && element("small", {}, "chosen T"),
     skippedShare ? element("small", {}, `${share(skippedShare)} skipped`) : undefined,
   );
 }
