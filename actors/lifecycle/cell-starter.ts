@@ -91,9 +91,14 @@ export class CellStarter {
       // Only the names of the mesh have bits. `CapabilityGuard` finds a child's others in its behavior.
       const known = behavior.capabilities?.filter((name) => capabilities.bitOf(name) >= 0);
       setCapabilities(registry, agent, capabilities, known ?? []);
-    } else if (behavior.capabilities !== undefined)
-      setCapabilities(registry, agent, capabilities, behavior.capabilities);
+    } else this.declareCapabilities(agent, behavior);
     return cell;
+  }
+
+  /** Writes the capabilities of a topology agent's behavior into its registry row. */
+  declareCapabilities(agent: number, { capabilities }: Behavior): void {
+    if (capabilities !== undefined)
+      setCapabilities(this.#thread.view.registry, agent, this.#parts.capabilities, capabilities);
   }
 
   #initialise(cell: AgentCell): Promise<void> | undefined {

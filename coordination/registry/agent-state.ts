@@ -3,6 +3,7 @@
  * ordered so that the heartbeat can test "has a score" and "takes work" with single comparisons.
  */
 
+import { isOccupiedAtStart, type Topology } from "../topology/topology.ts";
 import { FLAG_UNRESTORED, type Registry } from "./registry.ts";
 
 /** No thread has created this agent yet. */
@@ -55,6 +56,13 @@ export const AGENT_STATES: readonly AgentState[] = Object.freeze([
   "quarantined",
   "vacant",
 ]);
+
+/** The state of each row before any agent has started. */
+export function statesAtStart(topology: Topology): Uint8Array {
+  return new Uint8Array(topology.rows).map((_, row) =>
+    row < topology.agents && !isOccupiedAtStart(topology, row) ? VACANT_SLOT : NOT_STARTED,
+  );
+}
 
 /** Whether an agent in this state will not come back automatically, or the slot is vacant. */
 export function isOver(code: number): boolean {

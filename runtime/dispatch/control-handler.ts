@@ -272,9 +272,9 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
     hooks.named?.adopt(sectorOf(view.topology, from), states !== "none", holdSinceMs);
     for (let agent = from; agent < to; agent++) {
       if (states === "none" && cells.cellOf(agent)?.alive !== true) checkpoints.forget(agent);
-      // It was down in the cut, or on its previous node.
-      if (staysDown(view.registry, agent)) {
-        if (states !== "cut") lifecycle.joinEnded(agent);
+      // It was down on its previous node.
+      if (states !== "cut" && staysDown(view.registry, agent)) {
+        lifecycle.joinEnded(agent);
         continue;
       }
       const ready = states === "cut" ? lifecycle.begin(agent) : lifecycle.join(agent);

@@ -8,9 +8,9 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import { defined } from "../../coordination/primitives/values.ts";
-import { NOT_STARTED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
+import { statesAtStart } from "../../coordination/registry/agent-state.ts";
 import { listAgents, numericAddressOf } from "../../coordination/topology/address.ts";
-import { createTopology, isOccupiedAtStart } from "../../coordination/topology/topology.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import { hasSameNames, type TreeMove } from "../../coordination/topology/tree-move.ts";
 import type { AgentStore } from "../../named/stores/store.ts";
 import { systemClock } from "../../platform/clock.ts";
@@ -91,9 +91,7 @@ export function moveDirectory(
 async function backUp(dataDir: string, cut: Cut, store: AgentStore | undefined): Promise<string> {
   const topology = createTopology(cut.topology);
   // With this column, every release checks the backup's tree when it starts from it.
-  const state = new Uint8Array(topology.rows).map((_, row) =>
-    row < topology.agents && !isOccupiedAtStart(topology, row) ? VACANT_SLOT : NOT_STARTED,
-  );
+  const state = statesAtStart(topology);
   const stored = await store?.dump();
   const whole = {
     ...withoutOperations(cut),

@@ -34,7 +34,7 @@ import { countsOfHeld } from "../freeze/cut-counts.ts";
 import { withChildRows } from "../freeze/cut-rows.ts";
 import { movedAgenda } from "./moved-agenda.ts";
 import { EventMover } from "./moved-events.ts";
-import { movedGuards } from "./moved-guards.ts";
+import { movedGuards, movedRegistry } from "./moved-guards.ts";
 
 /** A snapshot in a changed tree. */
 export interface MovedCut {
@@ -71,8 +71,8 @@ export function describeChanges(from: Topology, to: Topology): string {
 }
 
 /**
- * Keeps what a restart keeps: states, waiting messages and events, dead letters and refs. Routes and waiting operations follow too. Throws
- * MESH_JOURNAL_MISMATCH if data would have no agent, or if an operation is unfinished.
+ * Keeps what a restart keeps: states, waiting messages and events, dead letters and refs. Quarantines, threats, routes and
+ * waiting operations follow too. Throws MESH_JOURNAL_MISMATCH if data would have no agent, or if an operation is unfinished.
  */
 export function moveCut(cut: Cut, { to, changes, nameOf }: MoveTarget): MovedCut {
   // The origin of a message may be a child on another node.
@@ -123,7 +123,7 @@ export function moveCut(cut: Cut, { to, changes, nameOf }: MoveTarget): MovedCut
       rows.has(send.agent) ? [{ ...send, agent: rows.get(send.agent) as number }] : [],
     ),
     operations: [],
-    registry: { rows: to.rows, columns: {} },
+    registry: movedRegistry(cut.registry, { ...move, rows }),
     arrivals: { kind: cut.arrivals.kind, shares: [] },
     counts: countsOfHeld(messages.length),
   });

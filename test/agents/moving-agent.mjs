@@ -10,6 +10,7 @@ export function configure(options) {
 const account = () =>
   defineAgent({
     durable: true,
+    capabilities: ["counting"],
     init: (ctx) => ({ total: 0, self: ctx.self, origins: [], ended: [] }),
     async receive(state, { add = 0, pay, holdIn, relay, find, watch, stop }, ctx) {
       if (relay !== undefined) return ctx.ask(relay, {});

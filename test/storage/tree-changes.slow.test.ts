@@ -169,23 +169,16 @@ test("the backup before a move restores under either tree, with its named agents
   await expect(newPlant().start(grown, { from })).rejects.toThrow("named agents, but no kinds");
 }, 60_000);
 
-test("a snapshot's routes follow their agent, and its quarantines and breakers pass to none", async () => {
-  const { cut } = await using(
-    newPlant().start({ line: { ...first.line, intensity: { maxRestarts: 0 } } }),
-    async (mesh) => {
-      await mesh.kill("line-1/meter-1");
-      await until("the quarantine", () => mesh.status().agents.quarantined === 1);
-      for (const target of ["line-2/siren", "line-3", "sector-1"]) mesh.route.avoid(target);
-      await mesh.circuits.trip("line-2");
-      return mesh.liveCut();
-    },
-  );
+test("a snapshot's routes follow their agent, and its breakers pass to none", async () => {
+  const { cut } = await using(newPlant().start(first), async (mesh) => {
+    for (const target of ["line-2/siren", "line-3", "sector-1"]) mesh.route.avoid(target);
+    await mesh.circuits.trip("line-2");
+    return mesh.liveCut();
+  });
   await using mesh = await newPlant().start(grown, { from: cut });
   expect(mesh.route.list().map(({ target }) => target)).toEqual(["line-2/siren", "line-3"]);
   expect(mesh.status().agents).toMatchObject({ total: 22, active: 22 });
-  expect(moveLines(mesh)[0]).toMatch(
-    /quarantine of line-1\/meter-1.*route around sector-1.*breaker of line-2/,
-  );
+  expect(moveLines(mesh)[0]).toMatch(/route around sector-1.*breaker of line-2/);
 }, 60_000);
 
 test("an unfinished operation refuses the change", async () => {
