@@ -348,12 +348,15 @@ export type NodeCounts = Pick<
   | "lost"
   | "restarts"
   | "workers"
-  | "conflictsLastHour"
   | "lastCascadeMs"
   | "frozen"
   | "threats"
   | "events"
 > & {
+  /** The conflicts of the last hour that this node has recorded, also before a restart. */
+  readonly conflictsLastHour?: number;
+  /** This node's name in a shared conflict log. */
+  readonly conflictWriter?: string;
   /** The most recently detected threats. */
   readonly threatList: readonly Threat[];
   /** Circuits that are not CLOSED. */

@@ -50,7 +50,10 @@ export interface MeshStatus extends BacklogStatus {
   readonly clockStep?: { readonly byMs: number; readonly atMs: number };
   /** The queue of delegated tasks. */
   readonly tasks?: TaskCounts;
-  /** Conflicts reported within the last hour; absent while they are not counted. */
+  /**
+   * Conflicts reported within the last hour; absent while they are not counted. With a PostgreSQL `store`, this includes
+   * those of nodes that have left. In the status of single nodes, only the node that runs the orchestrator has those.
+   */
   readonly conflictsLastHour?: number;
   /** The operating mode, once it has been determined; otherwise it follows from the active rate. */
   readonly mode?: "FULL" | "DEGRADED_LIGHT" | "DEGRADED_MODERATE" | "DEGRADED_SEVERE" | "EMERGENCY";

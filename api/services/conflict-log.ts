@@ -54,6 +54,8 @@ export interface ConflictMinute {
   readonly atMs: number;
   /** Includes those that a record only counts, in `alsoUnnamed`. */
   readonly count: number;
+  /** The node that recorded them, unless that is this node. */
+  readonly elsewhere?: string;
 }
 
 /** Quarantined data. */
@@ -130,7 +132,7 @@ export interface ConflictLog {
   list(filter: ConflictFilter): Promise<readonly Conflict[]>;
   /** How many conflicts match, whatever the filter's `limit`. */
   total(filter: ConflictFilter): Promise<number>;
-  /** This node's conflicts from `sinceMs` on, in no order. A minute may have several entries. */
+  /** The conflicts of all nodes from `sinceMs` on, in no order. A minute may have several entries. */
   minutes(sinceMs: number): Promise<readonly ConflictMinute[]>;
   /** The conflict with this id, and its history. */
   get(conflictId: string): Promise<ConflictHistory | undefined>;

@@ -81,5 +81,6 @@ export function localServices(
     hasSharedStore: () => conflicts.storeStatus().kind === "postgres",
     state: () => main.state,
     status: () => main.status(),
+    conflictsLastHour: (status) => main.conflictsLastHour(status),
   };
 }

@@ -8,6 +8,7 @@ import type { DeadLetterStore } from "../../actors/inspection/dead-letters.ts";
 import type { Incidents } from "../../actors/inspection/incidents.ts";
 import type { StatusReader } from "../../actors/inspection/status.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
+import type { Peers } from "../../api/mesh/peers.ts";
 import type { MeshStatus } from "../../api/mesh/status-api.ts";
 import type { GlobalStats } from "../../coordination/registry/summary.ts";
 import type { NodeEndpoint } from "../../network/nodes/node-layer.ts";
@@ -17,6 +18,7 @@ import { wallSteps } from "../../platform/clock.ts";
 import { toDateMs } from "../../platform/dates.ts";
 import type { Freezer } from "../../storage/freeze/freezer.ts";
 import type { ConflictFacade } from "../../supervisors/conflicts/conflict-facade.ts";
+import type { ConflictShares } from "../../supervisors/conflicts/hourly-conflicts.ts";
 import type { AdminActions } from "../../supervisors/healing/admin-actions.ts";
 import type { Safeguards } from "../../supervisors/safeguards/safeguards.ts";
 import { StallMonitor } from "../../supervisors/stall-monitor.ts";
@@ -27,7 +29,8 @@ export interface StatusMonitorParts {
   readonly statusReader: StatusReader;
   readonly deadLetterStore: DeadLetterStore;
   readonly incidents: Incidents;
-  readonly conflicts: Pick<ConflictFacade, "storeStatus" | "earlierInLastHour">;
+  readonly conflicts: Pick<ConflictFacade, "storeStatus" | "hourly">;
+  readonly peers: Pick<Peers, "isLeader">;
   readonly freezer: Pick<Freezer, "frozen">;
   readonly adminActions: Pick<AdminActions, "requestReport">;
   readonly guards: Safeguards;
@@ -44,6 +47,8 @@ export interface StatusMonitor {
   /** Takes a sample; called about once a second. */
   tick(): void;
   status(): MeshStatus;
+  /** The last hour's conflicts, given this node's status. */
+  conflictsLastHour(status: Pick<MeshStatus, "messages">): ConflictShares;
 }
 
 /** Creates the monitor. */
@@ -58,7 +63,16 @@ export function statusMonitor(main: StatusMonitorParts): StatusMonitor {
     inspect: (row) => main.adminActions.requestReport(row).catch(() => undefined),
   });
 
+  function conflictsLastHour({ messages }: Pick<MeshStatus, "messages">): ConflictShares {
+    return {
+      own: scores.conflictsLastHour(messages.conflicts) + conflicts.hourly.earlier(),
+      departed: conflicts.hourly.departed(),
+    };
+  }
+
   return {
+    conflictsLastHour,
+
     tick(): void {
       const state = main.state();
       const { agents, messages } = statusReader.read(state, main.stats());
@@ -88,6 +102,7 @@ export function statusMonitor(main: StatusMonitorParts): StatusMonitor {
       const status = statusReader.read(main.state(), main.stats());
       const lastCascadeMs = scores.sinceCascadeMs(clock.nowMs());
       const isolatedAgents = countIsolated(thread.view);
+      const { own, departed } = conflictsLastHour(status);
       const step = wallSteps(clock).at(-1);
       const clockStep = step && {
         byMs: step.toMs - step.fromMs,
@@ -99,8 +114,8 @@ export function statusMonitor(main: StatusMonitorParts): StatusMonitor {
         mode: guards.modes.mode,
         ...(clockStep && { clockStep }),
         ...(isolatedAgents > 0 && { isolatedAgents }),
-        conflictsLastHour:
-          scores.conflictsLastHour(status.messages.conflicts) + conflicts.earlierInLastHour(),
+        // Only one node reports the departed writers, so that the metrics of all nodes can be added.
+        conflictsLastHour: own + (main.peers.isLeader() ? departed : 0),
         ...(lastCascadeMs !== undefined && { lastCascadeMs }),
         ...(freezer.frozen.length > 0 && { frozen: freezer.frozen }),
         tasks: main.taskQueue.counts,

@@ -4,7 +4,6 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import {
   type ConflictLog,
-  type ConflictMinute,
   forwardingLog,
   promised,
   type RecordedOperation,
@@ -16,6 +15,7 @@ import type { Scheduler } from "../../platform/scheduler.ts";
 import { ConflictRecorder } from "./conflict-recorder.ts";
 import { ConflictReviews } from "./conflict-reviews.ts";
 import { ConflictService } from "./conflict-service.ts";
+import { HourlyConflicts, type HourlyConflictsPorts } from "./hourly-conflicts.ts";
 import { type InboxPorts, QuestionInbox } from "./human-inbox.ts";
 import { QuarantineStore } from "./quarantine-store.ts";
 import { type LogTask, openLog } from "./store/log-client.ts";
@@ -24,7 +24,6 @@ import { runStrategy, type StrategyPorts } from "./strategies/conflict-resolver.
 
 /** Time allowed for the final writes when the mesh stops, ms. */
 const CLOSE_MS = 5000;
-const HOUR_MS = 3_600_000;
 
 /** Dependencies of {@link ConflictFacade}. */
 export interface ConflictPorts extends Omit<StrategyPorts, "log">, LogTask {
@@ -37,6 +36,7 @@ export interface ConflictPorts extends Omit<StrategyPorts, "log">, LogTask {
   /** Is given dates. */
   readonly incidents: Pick<Incidents, "raise">;
   readonly lines: Log;
+  readonly liveWriters: HourlyConflictsPorts["liveWriters"];
   /** Whether the mesh may start automatic work of this priority: it is running, and its mode allows it. */
   readonly mayBegin: (priority: number) => boolean;
 }
@@ -49,6 +49,7 @@ export class ConflictFacade {
   readonly conflicts: ConflictService;
   readonly quarantine: QuarantineStore;
   readonly inbox: QuestionInbox;
+  readonly hourly: HourlyConflicts;
   readonly #ports: ConflictPorts;
   readonly #recorder: ConflictRecorder;
   #log: ConflictLog | undefined;
@@ -58,8 +59,6 @@ export class ConflictFacade {
     throw new MeshError("MESH_STARTING", "the conflict log is not open yet");
   });
   #opening: Promise<void> | undefined;
-  /** The conflicts of the hour before this process began. */
-  #earlier: readonly ConflictMinute[] = [];
   #lastId = 0;
   #node: string | undefined;
   /** Set while the store's connection is lost, and while writes fail, respectively. */
@@ -85,6 +84,7 @@ export class ConflictFacade {
       onRefusal: (error) => this.#reportError(error.message),
     });
     const recorder = this.#recorder;
+    this.hourly = new HourlyConflicts({ ...ports, log });
     this.inbox = new QuestionInbox({ ...ports, log, recorder, newId });
     this.quarantine = new QuarantineStore({ log, recorder, nowMs, tell: ports.tell });
     this.conflicts = new ConflictService({
@@ -111,8 +111,7 @@ export class ConflictFacade {
     const log = await (this.#ports.openLog?.() ?? this.#openOwn());
     this.#log = log;
     const { count } = await log.head();
-    // Before the recorder begins, so that none of this process is among them.
-    this.#earlier = await log.minutes(nowMs() - HOUR_MS);
+    await this.hourly.open();
     const logId = randomBytes(16).toString("hex");
     const entry = { kind: "genesis", logId, atMs: nowMs() } as const;
     this.#recorder.begin(count > 0 ? count : (await log.append([{ entry }])).count);
@@ -141,12 +140,6 @@ export class ConflictFacade {
         },
       },
     );
-  }
-
-  /** The conflicts of the last hour that earlier processes have recorded, to the minute. */
-  earlierInLastHour(): number {
-    const sinceMs = this.#ports.nowMs() - HOUR_MS;
-    return this.#earlier.reduce((sum, { atMs, count }) => sum + (atMs >= sinceMs ? count : 0), 0);
   }
 
   /** Records an operation's result in the background. */
@@ -188,10 +181,12 @@ export class ConflictFacade {
   tick(): void {
     this.conflicts.tick();
     this.inbox.tick();
+    if (this.#ports.store !== undefined && this.#unreachable === undefined) this.hourly.refresh();
   }
 
   /** Never rejects: resolves to an error (MESH_CONFLICT_LOG) when entries could not be written to the disk. */
   async close(): Promise<MeshError | undefined> {
+    this.hourly.close();
     // A log that is still opening when the mesh stops must be closed too.
     await this.#opening?.catch(() => {});
     const unwritten = await this.#recorder.close(CLOSE_MS);

@@ -216,7 +216,17 @@ export class Gossip {
     }
   }
 
-  /** This node's status with the counters of all other nodes added. */
+  /** The other live nodes' conflicts of the last hour, by their names in a shared conflict log, or else by their link keys. */
+  conflictsByWriter(): ReadonlyMap<string, number> {
+    return new Map(
+      Array.from(this.counts, ([key, { conflictWriter = key, conflictsLastHour = 0 }]) => [
+        conflictWriter,
+        conflictsLastHour,
+      ]),
+    );
+  }
+
+  /** This node's status with the counters of all other nodes added, except {@link conflictsByWriter}. */
   status(local: MeshStatus): MeshStatus {
     const status = [...this.counts.values()].reduce(add, local);
     const eventsByNode = [
@@ -268,7 +278,6 @@ function add(status: MeshStatus, counts: NodeCounts): MeshStatus {
     messages: addMessages(status.messages, counts.messages),
     lost: status.lost + counts.lost,
     restarts: sumCounts(status.restarts, [counts.restarts]),
-    conflictsLastHour: (status.conflictsLastHour ?? 0) + (counts.conflictsLastHour ?? 0),
     ...(cascades.length > 0 && { lastCascadeMs: Math.min(...cascades) }),
   };
 }

@@ -83,8 +83,13 @@ export function distributedServices(ports: DistributedPorts): DistributedService
       kpis: () => gossip.kpis(),
       incidents: () => gossip.incidents(),
       listAgents: distributedAgentList(local, nodes, endpoint, ports),
-      meshStatus: (status) =>
-        nodes.member ? { ...gossip.status(status), nodes: nodes.member.status() } : status,
+      meshStatus(status) {
+        if (nodes.member === undefined) return status;
+        const { own, departed } = local.conflictsLastHour(status);
+        const others = gossip.conflictsByWriter().values();
+        const conflictsLastHour = others.reduce((sum, count) => sum + count, own + departed);
+        return { ...gossip.status(status), conflictsLastHour, nodes: nodes.member.status() };
+      },
     },
     deadLetters: distributedDeadLetters(local.deadLetters, nodes, gossip, replayOwn),
     conflicts: distributedConflicts(local.conflicts, nodes, local.hasSharedStore()),

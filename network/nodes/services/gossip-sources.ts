@@ -24,6 +24,7 @@ type Sources = Pick<
   | "threats"
   | "tasks"
   | "status"
+  | "conflictsLastHour"
   | "operations"
 >;
 
@@ -56,7 +57,7 @@ function countsOf(local: Sources): NodeCounts {
   const status = local.status();
   const { open, finished, paused } = local.tasks.own();
   const { heartbeats, messages, lost, restarts, workers } = status;
-  const { conflictsLastHour, lastCascadeMs, frozen, threats, events } = status;
+  const { lastCascadeMs, frozen, threats, events, store } = status;
   return {
     heartbeats,
     messages,
@@ -67,7 +68,8 @@ function countsOf(local: Sources): NodeCounts {
     threatList: local.threats.list().slice(0, MAX_THREATS),
     tasks: { open: open.slice(0, MAX_TASKS), finished, paused, counts: status.tasks },
     operations: local.operations.list().slice(0, MAX_OPERATIONS),
-    ...defined({ threats, frozen, conflictsLastHour, lastCascadeMs }),
+    conflictsLastHour: local.conflictsLastHour(status).own,
+    ...defined({ threats, frozen, lastCascadeMs, conflictWriter: store?.node }),
     ...(events && { events: withShortName(events) }),
   };
 }

@@ -17,6 +17,7 @@ import type { ScatterGather } from "../../../operations/orchestrator/scatter-gat
 import type { MeshTasks } from "../../../operations/tasks/mesh-tasks.ts";
 import type { Freezer } from "../../../storage/freeze/freezer.ts";
 import type { UnfinishedOperations } from "../../../storage/unfinished-operations.ts";
+import type { ConflictShares } from "../../../supervisors/conflicts/hourly-conflicts.ts";
 import type { AdminActions } from "../../../supervisors/healing/admin-actions.ts";
 import type { MeshCircuits } from "../../../supervisors/safeguards/circuits.ts";
 import type { MeshModes } from "../../../supervisors/safeguards/modes.ts";
@@ -82,4 +83,6 @@ export interface LocalServices extends MeshServices {
   readonly storedInbox: LocalInbox;
   state(): MeshStatus["state"];
   status(): MeshStatus;
+  /** The last hour's conflicts, given this node's status. */
+  conflictsLastHour(status: Pick<MeshStatus, "messages">): ConflictShares;
 }

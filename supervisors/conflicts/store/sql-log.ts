@@ -90,14 +90,17 @@ export abstract class SqlLog<IsAsync extends boolean> {
   }
 
   minutes(sinceMs: number): Answer<IsAsync, readonly ConflictMinute[]> {
-    const { text: from, values } = this.#matching({ sinceMs, own: true });
+    const { text: from, values } = this.#matching({ sinceMs });
+    const node = this.#own.length === 0 ? "" : ", c.node";
     // The few records that count further conflicts are read whole, because no column has that count.
     const text = `SELECT round(c.at_ms / ${MINUTE_MS}) AS nth, count(*) AS n,
-      CASE WHEN c.body LIKE '%"alsoUnnamed":%' THEN c.body END AS counting FROM ${from} GROUP BY 1, 3`;
+      CASE WHEN c.body LIKE '%"alsoUnnamed":%' THEN c.body END AS counting${node} FROM ${from} GROUP BY 1, 3${node}`;
     return this.query(text, values, (rows) =>
-      rows.map(({ nth, n, counting }) => {
+      rows.map((row) => {
+        const { nth, n, counting } = row;
         const { alsoUnnamed = 0 } = counting === null ? {} : entryOf<"conflict">(counting).record;
-        return { atMs: Number(nth) * MINUTE_MS, count: Number(n) + alsoUnnamed };
+        const count = Number(n) + alsoUnnamed;
+        return { atMs: Number(nth) * MINUTE_MS, count, ...this.#elsewhere(row) };
       }),
     );
   }
