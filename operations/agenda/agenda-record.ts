@@ -47,7 +47,7 @@ export interface AgendaRecord {
   /** The schedule of which it is an occurrence. */
   readonly schedule?: string;
   /** For an occurrence: the time from its T to the following one, ms. */
-  readonly gapMs?: number;
+  readonly gapMs?: number | undefined;
   /** For an occurrence: the entries of its selection that name agents of kinds, which it loads first. */
   readonly loads?: readonly string[];
   /** For an occurrence: agents may act on it without a further write to the agenda. Until then it is certain that none has. */

@@ -10,13 +10,15 @@ import type { AgendaNodes } from "./agenda-nodes.ts";
 import { type AgendaRecord, askedOf, dueDateOf, keyOf, loadsAgents } from "./agenda-record.ts";
 import type { AgendaStore } from "./agenda-store.ts";
 import type { DeviceWithdrawals } from "./device-withdrawals.ts";
-import { type CheckedSchedule, type Occurrences, windowOf } from "./occurrences.ts";
+import { type CheckedSchedule, type Occurrences, timesAt } from "./occurrences.ts";
 import type { RecordKeeping } from "./record-keeping.ts";
 
 /** On several nodes, a withdrawal needs this long to reach the sectors, ms. */
 const WITHDRAWAL_MS = 500;
 /** A node that is alone stores that an occurrence may have acts this long before they are due, ms. It checks once a second. */
 const IMMINENT_MS = 3_000;
+/** How long a new orchestrator waits for the node whose journal may have an occurrence that is due, ms. */
+const RETURN_MS = 10_000;
 /** Delay before the other nodes are asked again, ms. */
 const AGAIN_MS = 250;
 
@@ -45,6 +47,8 @@ export class InheritedOccurrences {
   readonly #ports: InheritedPorts;
   /** The keys of the records whose operations are being looked for or followed. */
   #followed = new Set<string>();
+  /** When this node began to lead, ms of the mesh clock. */
+  #beganMs = 0;
 
   constructor(ports: InheritedPorts) {
     this.#ports = ports;
@@ -57,6 +61,7 @@ export class InheritedOccurrences {
   /** Call it when this node begins to lead. */
   begin(): void {
     this.#followed = new Set();
+    this.#beganMs = this.#ports.thread.ports.clock.nowMs();
   }
 
   /** Whether it is too late to withdraw a begun occurrence. */
@@ -92,15 +97,11 @@ export class InheritedOccurrences {
 
   /** If `payload` fails now, what was sent is withdrawn, and the occurrence that is made again reports the failure. */
   #isSame(record: AgendaRecord, schedule: CheckedSchedule): boolean | Promise<boolean> {
-    const {
-      request: { dateMs },
-      gapMs,
-    } = record;
+    const { dateMs } = record.request;
     const isSame = (made: AgendaRecord): boolean =>
       differenceOf(askedOf(record), dateMs, askedOf(made)) === undefined;
     try {
-      const windowMs = windowOf(schedule, gapMs);
-      const made = this.#ports.occurrences.made(schedule, { dateMs, gapMs, windowMs });
+      const made = this.#ports.occurrences.made(schedule, timesAt(schedule, dateMs));
       return made instanceof Promise ? made.then(isSame, () => false) : isSame(made);
     } catch {
       return false;
@@ -157,7 +158,7 @@ export class InheritedOccurrences {
   }
 
   async #follow(first: AgendaRecord): Promise<void> {
-    const { store, keeping, nodes, term } = this.#ports;
+    const { store, keeping, nodes, term, thread } = this.#ports;
     const ownTerm = term();
     const others = nodes();
     const outcome = others && (await others.follow(first));
@@ -165,10 +166,12 @@ export class InheritedOccurrences {
     const isUnchanged =
       record?.messageId === first.messageId && record.phase === "begun" && !record.isEnded;
     if (term() !== ownTerm || !isUnchanged || keeping.isOpen(record)) return;
+    const isRun = this.hasRun(record) && dueDateOf(record) <= this.#nowMs;
+    const mayReturn =
+      others !== undefined && thread.ports.clock.nowMs() < this.#beganMs + RETURN_MS;
     if (outcome !== undefined) keeping.endOccurrence(record, outcome);
-    else if (this.hasRun(record) && dueDateOf(record) <= this.#nowMs)
-      keeping.endOccurrence(record, lost(record));
-    else await this.#remakeOrEnd(record);
+    else if (!isRun) await this.#remakeOrEnd(record);
+    else if (!mayReturn) keeping.endOccurrence(record, lost(record));
   }
 }
 

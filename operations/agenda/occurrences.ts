@@ -53,6 +53,18 @@ export function windowOf({ windowMs }: CheckedSchedule, untilNextMs: number | un
   return Math.min(windowMs ?? untilNextMs ?? MAX_WINDOW_MS, untilNextMs ?? Infinity);
 }
 
+/** The times of a stored occurrence. */
+export function timesOf({ request: { dateMs }, gapMs, windowMs }: AgendaRecord): OccurrenceTimes {
+  return { dateMs, gapMs, windowMs };
+}
+
+/** The times that a schedule gives the occurrence at `dateMs`, if the next one is not cancelled. Throws what `nextMs` throws. */
+export function timesAt(schedule: CheckedSchedule, dateMs: number): OccurrenceTimes {
+  const followingMs = schedule.nextMs(dateMs);
+  const gapMs = followingMs && followingMs - dateMs;
+  return { dateMs, gapMs, windowMs: windowOf(schedule, gapMs) };
+}
+
 /** An occurrence waits as a record without a payload, and gets that when it begins. */
 export class Occurrences {
   readonly #ports: OccurrencePorts;

@@ -27,6 +27,7 @@ import {
 import type { AgendaStore } from "./agenda-store.ts";
 import type { CatchUp } from "./catch-up.ts";
 import type { OccurrenceEnds } from "./occurrence-ends.ts";
+import type { OccurrenceTimes } from "./occurrences.ts";
 import type { Schedules } from "./schedules.ts";
 import { newMessageId } from "./timed-call.ts";
 import type { Waiting, WaitingLine } from "./waiting-line.ts";
@@ -120,11 +121,11 @@ export class RecordKeeping implements OperationObserver {
     store.put({ ...current, phase: "begun", ...(mayHaveActs && { mayHaveActs }) });
   }
 
-  /** Gives an occurrence another window, ms. An attempt that has been sent keeps its own. */
-  setWindow(record: AgendaRecord, windowMs: number): void {
+  /** Gives an occurrence another gap or window. An attempt that has been sent keeps its own window. */
+  setTimes(record: AgendaRecord, { gapMs, windowMs }: Omit<OccurrenceTimes, "dateMs">): void {
     const { store, line, catchUp } = this.#ports;
-    if (record.windowMs === windowMs) return;
-    const changed = { ...record, windowMs };
+    if (record.gapMs === gapMs && record.windowMs === windowMs) return;
+    const changed = { ...record, gapMs, windowMs };
     store.put(changed);
     line.replace(changed);
     catchUp.replace(changed);

@@ -12,7 +12,7 @@ import { type AgendaRecord, askedOf } from "./agenda-record.ts";
 import type { AgendaStore } from "./agenda-store.ts";
 import type { CatchUp } from "./catch-up.ts";
 import type { InheritedOccurrences } from "./inherited-occurrences.ts";
-import type { CheckedSchedule, Occurrences } from "./occurrences.ts";
+import { type CheckedSchedule, type Occurrences, timesOf } from "./occurrences.ts";
 import type { RecordKeeping } from "./record-keeping.ts";
 import type { RecordSender, Turn } from "./record-sender.ts";
 import type { Schedules } from "./schedules.ts";
@@ -80,16 +80,12 @@ export class RecordRunner {
   /** Makes an occurrence's payload, and returns its record with that. */
   async #beginOccurrence(entry: OperationEntry, promised: AgendaRecord): Promise<AgendaRecord> {
     const { store, line, occurrences, schedules, nodes, thread, wake } = this.#ports;
-    const {
-      request: { id, dateMs },
-      gapMs,
-      windowMs,
-    } = promised;
+    const { id } = promised.request;
     const { signal } = entry.controller;
     let made: AgendaRecord;
     try {
       const schedule = schedules.get(promised.schedule as string) as CheckedSchedule;
-      made = await occurrences.made(schedule, { dateMs, gapMs, windowMs });
+      made = await occurrences.made(schedule, timesOf(promised));
     } catch (error) {
       logFailure(thread.ports.log, "warn", "an occurrence has no payload", { operation: id })(
         error,

@@ -4,6 +4,7 @@
  */
 
 import type { AgendaRecord, ScheduleMark, StoredTime } from "./agenda-record.ts";
+import { type OccurrenceTimes, timesOf } from "./occurrences.ts";
 import { type Times, twinOf } from "./schedule-times.ts";
 
 /** Where a schedule continues. */
@@ -21,8 +22,8 @@ export interface Adoption {
 }
 
 /** The T of an occurrence, with its gap. */
-export function storedTimeOf({ request, gapMs, windowMs }: AgendaRecord): StoredTime {
-  return { dateMs: request.dateMs, gapMs: gapMs ?? windowMs };
+export function storedTimeOf({ dateMs, gapMs, windowMs }: OccurrenceTimes): StoredTime {
+  return { dateMs, gapMs: gapMs ?? windowMs };
 }
 
 /** The mark once the occurrences in `passed` are behind it. A mark is written after the record that it follows. */
@@ -56,7 +57,7 @@ export function adopt(
   const moved: Adoption["moved"][number][] = [];
   const lapsed: AgendaRecord[] = [];
   for (const record of cancelled.filter(({ request }) => request.dateMs > storedMs)) {
-    const stored = storedTimeOf(record);
+    const stored = storedTimeOf(timesOf(record));
     const hasPassed = (twinOf(times, storedMs, stored) ?? Infinity) <= afterMs;
     // An `at` that counts from the last time has other times from the new mark on.
     const toMs = hasPassed ? undefined : twinOf(times, afterMs, stored);

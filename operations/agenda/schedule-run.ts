@@ -3,9 +3,14 @@ import { thrownMessage } from "../../api/actor/error-details.ts";
 import { type AgendaRecord, type ScheduleMark, windowEndOf } from "./agenda-record.ts";
 import type { AgendaStore } from "./agenda-store.ts";
 import { MAX_ENDS, type OccurrenceEnds } from "./occurrence-ends.ts";
-import { type CheckedSchedule, type Occurrences, windowOf } from "./occurrences.ts";
+import {
+  type CheckedSchedule,
+  type Occurrences,
+  type OccurrenceTimes,
+  windowOf,
+} from "./occurrences.ts";
 import type { RecordKeeping } from "./record-keeping.ts";
-import type { Adoption } from "./schedule-adoption.ts";
+import { type Adoption, storedTimeOf } from "./schedule-adoption.ts";
 import { UpcomingTimes } from "./schedule-times.ts";
 
 /** A schedule that has no next occurrence is asked again after this time, ms. */
@@ -78,13 +83,18 @@ export class ScheduleRun {
     return dateMs - (this.#schedule.call.operation.aheadMs ?? 0);
   }
 
-  /** The window of the T `dateMs`, which the upcoming times follow from `index` on, ms. */
-  #windowOf(dateMs: number, index: number): number {
-    for (let i = index; ; i++) {
-      const nextMs = this.#upcoming.at(i);
-      if (nextMs === undefined || this.#recordAt(nextMs)?.phase !== "cancelled")
-        return windowOf(this.#schedule, nextMs && nextMs - dateMs);
-    }
+  /** The times of the occurrence at `dateMs`, which the upcoming ones follow from `index` on. */
+  #timesOf(dateMs: number, index: number): OccurrenceTimes {
+    const followingMs = this.#upcoming.at(index);
+    let endMs = followingMs;
+    for (
+      let i = index + 1;
+      endMs !== undefined && this.#recordAt(endMs)?.phase === "cancelled";
+      i++
+    )
+      endMs = this.#upcoming.at(i);
+    const windowMs = windowOf(this.#schedule, endMs && endMs - dateMs);
+    return { dateMs, gapMs: followingMs && followingMs - dateMs, windowMs };
   }
 
   /** Moves the mark past what is over, and issues what comes next. With `isHeld`, no agent can act. Returns when to call it again. */
@@ -96,7 +106,10 @@ export class ScheduleRun {
       this.#ports.ends.missed(this.#schedule.name, { ...misses, why: WINDOW_ENDED });
     const previous = this.#previousMs === undefined ? undefined : this.#recordAt(this.#previousMs);
     if (previous?.phase === "begun" && windowEndOf(previous) > nowMs)
-      this.#ports.keeping.setWindow(previous, this.#windowOf(previous.request.dateMs, 0));
+      this.#ports.keeping.setTimes(previous, {
+        ...this.#timesOf(previous.request.dateMs, 0),
+        gapMs: previous.gapMs,
+      });
     return this.#issueNext(isHeld);
   }
 
@@ -110,7 +123,7 @@ export class ScheduleRun {
       const isSent = record?.phase === "begun" && keeping.isSent(record);
       const isOver = isSent || record?.phase === "cancelled";
       if (isHeld && !isSent) break;
-      if (!isOver && dateMs + this.#windowOf(dateMs, 1) > this.#nowMs) break;
+      if (!isOver && dateMs + this.#timesOf(dateMs, 1).windowMs > this.#nowMs) break;
       if (record?.phase !== "cancelled") this.#previousMs = dateMs;
       this.#afterMs = dateMs;
       upcoming.shift();
@@ -126,17 +139,8 @@ export class ScheduleRun {
   #storeMark(): void {
     const { store } = this.#ports;
     const { name: schedule } = this.#schedule;
-    const [dateMs, followingMs] = [this.#upcoming.at(0), this.#upcoming.at(1)];
-    const promise =
-      dateMs === undefined
-        ? null
-        : {
-            dateMs,
-            gapMs:
-              followingMs === undefined
-                ? windowOf(this.#schedule, undefined)
-                : followingMs - dateMs,
-          };
+    const dateMs = this.#upcoming.at(0);
+    const promise = dateMs === undefined ? null : storedTimeOf(this.#timesOf(dateMs, 1));
     const stored = store.markOf(schedule);
     const mark: ScheduleMark = {
       schedule,
@@ -155,19 +159,17 @@ export class ScheduleRun {
       const dateMs = this.#upcoming.at(i);
       if (dateMs === undefined) break;
       const dueMs = this.#dueMsOf(dateMs);
-      const windowMs = this.#windowOf(dateMs, i + 1);
+      const times = this.#timesOf(dateMs, i + 1);
       // While the mesh is held, the end of a window changes nothing.
       if (i === 0 && !(isHeld && dueMs <= nowMs))
-        againMs = Math.min(againMs, dueMs > nowMs ? dueMs : dateMs + windowMs);
+        againMs = Math.min(againMs, dueMs > nowMs ? dueMs : dateMs + times.windowMs);
       const known = this.#recordAt(dateMs);
       if (known?.phase === "cancelled") continue;
       if (known === undefined) {
-        const followingMs = this.#upcoming.at(i + 1);
-        const gapMs = followingMs && followingMs - dateMs;
-        const record = occurrences.promised(this.#schedule, { dateMs, gapMs, windowMs });
+        const record = occurrences.promised(this.#schedule, times);
         store.put(record);
         issue(record);
-      } else keeping.setWindow(known, windowMs);
+      } else keeping.setTimes(known, times);
       issued++;
       if (dueMs - OVERLAP_MS > nowMs) return Math.min(againMs, dueMs - OVERLAP_MS);
       if (isHeld && dueMs <= nowMs) break;

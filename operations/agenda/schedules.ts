@@ -6,7 +6,7 @@ import { wallNowMs } from "../../platform/clock.ts";
 import { type AgendaRecord, dueDateOf, type ScheduleMark } from "./agenda-record.ts";
 import type { DeviceWithdrawals } from "./device-withdrawals.ts";
 import type { InheritedOccurrences } from "./inherited-occurrences.ts";
-import { type CheckedSchedule, occurrenceId, windowOf } from "./occurrences.ts";
+import { type CheckedSchedule, occurrenceId, timesAt, timesOf } from "./occurrences.ts";
 import { type Adoption, adopt, markAfter, storedTimeOf } from "./schedule-adoption.ts";
 import { AGAIN_MS, failureOfTimes, ScheduleRun, type ScheduleRunPorts } from "./schedule-run.ts";
 import { twinOf } from "./schedule-times.ts";
@@ -167,9 +167,7 @@ export class Schedules {
   }
 
   #cancelledAt(schedule: CheckedSchedule, dateMs: number): AgendaRecord {
-    const followingMs = schedule.nextMs(dateMs);
-    const gapMs = followingMs && followingMs - dateMs;
-    const times = { dateMs, gapMs, windowMs: windowOf(schedule, gapMs) };
+    const times = timesAt(schedule, dateMs);
     return { ...this.#ports.occurrences.promised(schedule, times), phase: "cancelled" };
   }
 
@@ -303,7 +301,7 @@ function replacementOf(
   schedule: CheckedSchedule,
   { afterMs, promisedMs = Number.POSITIVE_INFINITY, moved }: Adoption,
 ): number | undefined {
-  const twinMs = twinOf(schedule, afterMs, storedTimeOf(record));
+  const twinMs = twinOf(schedule, afterMs, storedTimeOf(timesOf(record)));
   const isCancelled = moved.some(({ toMs }) => toMs === twinMs);
   return twinMs === undefined || twinMs < promisedMs || isCancelled ? undefined : twinMs;
 }

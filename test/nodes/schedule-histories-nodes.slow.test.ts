@@ -46,7 +46,7 @@ test.each(Array.from({ length: SEEDS }, (_, i) => FIRST + i))("seed %i", async (
     listeners.on("operationEnded", (event) => node.isAlive && ends.push(endOf(event)));
     listeners.on("incident", ({ error }) => /dose/.test(error) && incidents.push(error));
     operations.agenda.lead = (items) => {
-      log(name, "leads", own);
+      log(name, "leads", JSON.stringify(own));
       model.begin(own, plant.dateMs);
       modelMs = plant.dateMs;
       lead(items);

@@ -72,7 +72,7 @@ test.each(Array.from({ length: SEEDS }, (_, i) => FIRST + i))("seed %i", async (
   mesh.on("incident", ({ error }) => error.includes("operations reset") || incidents.push(error));
   model.begin(release, mesh.wallMs);
   const log = (...words) => process.env.TRACE && console.log(mesh.wallMs, ...words);
-  log("start", release);
+  log("start", JSON.stringify(release));
   let backup: { cut; cancelled; pumps; dateMs } | undefined;
 
   /** The time until a moment that is some minutes away from every T and from every end of a window. */
@@ -93,7 +93,7 @@ test.each(Array.from({ length: SEEDS }, (_, i) => FIRST + i))("seed %i", async (
     delete schedules.dose;
     Object.assign(schedules, schedulesOf(release));
     await start(chance.happens(0.5) ? 0 : drawMs());
-    log("started", release);
+    log("started", JSON.stringify(release));
     model.begin(release, mesh.wallMs);
   }
 
