@@ -5,7 +5,8 @@ import { KEPT_PER_KIND } from "../dashboard/wire.ts";
 import { EventLog } from "./event-log.ts";
 
 function open() {
-  const mesh = Object.assign(new MeshListeners(), { live: { endedOperations: () => [] } });
+  const live = { endedOperations: () => [], watchEnds: () => () => {} };
+  const mesh = Object.assign(new MeshListeners(), { live });
   const clock = { nowMs: 0 };
   const log = new EventLog(mesh, () => clock.nowMs);
   const fail = (subject, error) => mesh.emit("incident", { subject, error, decision: "restart" });

@@ -81,6 +81,10 @@ export class FakeLive implements Live {
     return [{ group: "line", role: "pump", agents: 2, active: 2, messages: 0, restarts: 0 }];
   }
 
+  watchEnds(): ReturnType<Live["watchEnds"]> {
+    return () => {};
+  }
+
   scheduleCounts(): ReturnType<Live["scheduleCounts"]> {
     return [{ schedule: "dim", ended: 0, missed: 0 }];
   }

@@ -82,6 +82,8 @@ export class FakeMesh {
   readonly operations: Mesh["operations"] = {
     list: () => [],
     cancel: async (id) => ({ id, acted: 0 }),
+    schedules: () => [],
+    resetSchedule: async () => {},
   };
   readonly live: FakeLive;
   readonly roles = { coordinator: () => ({ home: "worker-2" }) };
