@@ -36,6 +36,7 @@ import { eventHealthLines } from "./event-backlog.ts";
 import { failedRunLines } from "./failed-runs.ts";
 import { fullLetterLines } from "./full-letters.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
+import { scheduleLines } from "./schedule-health.ts";
 import { describeIncompatible, describeOutage } from "./silent-nodes.ts";
 import { statusDocument } from "./status.ts";
 import { unmatchedRemark } from "./unmatched-names.ts";
@@ -101,6 +102,7 @@ export async function healthOf(
     breakerLine(mesh),
     ...routeLines(mesh),
     ...unsentLines(mesh, nowMs),
+    ...scheduleLines(mesh),
     ...nodeLines(mesh),
     ...backlogLines(mesh),
     ...eventHealthLines(mesh),

@@ -47,7 +47,7 @@ export function metricsOf(mesh: Mesh, kinds: KindTable = {}): string {
     ...workerFamilies(workers),
     ...sectorFamilies(mesh),
     ...roleFamilies(mesh.live),
-    ...scheduleFamilies(mesh.live),
+    ...scheduleFamilies(mesh),
     ...kpiFamilies(mesh),
     mesh_backup_age_seconds: [
       "Age of the last backup, on any node.",

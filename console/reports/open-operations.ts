@@ -3,9 +3,8 @@ import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { OpenOperation } from "../../api/mesh/operation-api.ts";
 import { wallClock } from "../../platform/clock.ts";
 import { localDateOf } from "../command/local-time.ts";
-import { formatDuration, formatMoment, formatNumber } from "../terminal/format.ts";
+import { formatDuration, formatMoment } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
-import { tableOf } from "../terminal/table.ts";
 
 /** The operations that wait for their T. */
 export interface WaitingOperations {
@@ -38,25 +37,6 @@ export function describeT(
   return `${format(arrivalMs)} (${left})`;
 }
 
-/** The table of `operations`. */
-export function renderOpenOperations(operations: readonly OpenOperation[], style: Style): string {
-  const has = (field: "aheadMs" | "missing" | "node"): boolean =>
-    operations.some((each) => each[field]);
-  return tableOf(operations, "no operation waits or runs", style, {
-    ID: ({ id }) => id,
-    WHAT: ({ kind, verb, call }) => (call ? `all ${call.kind}.${call.action}` : `${verb} ${kind}`),
-    STATE: ({ state }) => state,
-    T: (operation) => describeT(operation),
-    AHEAD: has("aheadMs") && { right: ({ aheadMs }) => (aheadMs ? formatDuration(aheadMs) : "–") },
-    AGENTS: { right: ({ selected }) => formatNumber(selected) },
-    READY: { right: ({ ready }) => formatNumber(ready) },
-    ACTED: { right: ({ acted }) => formatNumber(acted) },
-    MISSING: has("missing") && { right: ({ missing = 0 }) => formatNumber(missing) },
-    STORED: ({ isStored }) => (isStored ? "yes" : style.yellow("no")),
-    NODE: has("node") && (({ node }) => node ?? "–"),
-  });
-}
-
 /** What the prompt prints when it returns before T. */
 export function renderScheduled({ scheduled }: Scheduled, style: Style): string {
   const { id, verb, kind, isStored } = scheduled;
@@ -69,7 +49,7 @@ export function renderScheduled({ scheduled }: Scheduled, style: Style): string 
 }
 
 /** An id as an argument that a shell and the prompt read back. */
-function typedId(id: string): string {
+export function typedId(id: string): string {
   const word = /^[\p{L}\p{N}_./:%@+-]+$/u.test(id) ? id : `'${id.replaceAll("'", `'\\''`)}'`;
   return id.startsWith("-") ? `-- ${word}` : word;
 }

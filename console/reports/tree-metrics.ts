@@ -1,4 +1,5 @@
 /** Prometheus metrics by group, role and schedule. No label has a cluster's number or an agent's key. */
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Live } from "../../api/services/live-api.ts";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import type { Families, Labels } from "./metrics-text.ts";
@@ -25,11 +26,17 @@ export function roleFamilies(live: Live): Families {
   };
 }
 
-/** A schedule that has not run yet is 0, so that a rate shows its first miss. */
-export function scheduleFamilies(live: Live): Families {
-  const sums = summing(live.scheduleCounts(), ({ schedule }, isOwn) => ({
-    schedule: isOwn ? schedule : OTHER,
-  }));
+/**
+ * A schedule that has not run yet is 0, so that a rate shows its first miss. A miss during a downtime is counted before the first
+ * scrape, so no rate shows it; the gauge does.
+ */
+export function scheduleFamilies({
+  live,
+  operations,
+}: Pick<Mesh, "live" | "operations">): Families {
+  const labelsOf = (name: string, isOwn: boolean): Labels => ({ schedule: isOwn ? name : OTHER });
+  const sums = summing(live.scheduleCounts(), ({ schedule }, isOwn) => labelsOf(schedule, isOwn));
+  const stored = summing(operations.schedules(), ({ name }, isOwn) => labelsOf(name, isOwn));
   return {
     mesh_schedule_occurrences_total: [
       "Occurrences that have ended, without cancelled ones.",
@@ -38,6 +45,12 @@ export function scheduleFamilies(live: Live): Families {
     mesh_schedule_quorums_missed_total: [
       "Those that missed their quorum or failed.",
       sums(({ missed }) => missed),
+    ],
+    mesh_schedule_failing: [
+      "Whether the last occurrence is a miss, or the schedule is over a day ahead of the clock.",
+      stored(({ last, silentUntilMs }) =>
+        Number(last?.miss !== undefined || silentUntilMs !== undefined),
+      ),
     ],
   };
 }

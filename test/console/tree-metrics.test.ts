@@ -19,8 +19,8 @@ const lamp = defineAgent({
 });
 const start = (tree, more) =>
   testMesh({ agent: { lamp, meter: { ...lamp } }, tree, log: "silent", ...more });
-const linesOf = ({ live }) =>
-  familiesText({ ...roleFamilies(live), ...scheduleFamilies(live) }).split("\n");
+const linesOf = (mesh) =>
+  familiesText({ ...roleFamilies(mesh.live), ...scheduleFamilies(mesh) }).split("\n");
 
 test("each role of a group has its own counts", async () => {
   const mesh = await start({
@@ -56,6 +56,8 @@ test("a schedule counts its missed quorums, but not what was cancelled", async (
     'mesh_schedule_occurrences_total{schedule="broken"} 2',
     'mesh_schedule_quorums_missed_total{schedule="dim"} 0',
     'mesh_schedule_quorums_missed_total{schedule="broken"} 2',
+    'mesh_schedule_failing{schedule="dim"} 0',
+    'mesh_schedule_failing{schedule="broken"} 0',
   ]);
 });
 

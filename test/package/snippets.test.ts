@@ -133,6 +133,7 @@ describe("the snippets of README and docs/", () => {
       journal: { state: "failing" },
       nodes: { connected: true, copied: true, unhosted: 0, nodes: [] },
     } as never;
+    fake.operations.schedules = () => [{ name: "dim" }];
     const named = {
       kinds: [{ actions: { set: {} } }],
       activity: async () => [{ name: "lamp", actions: [] }],

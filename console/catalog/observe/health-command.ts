@@ -12,7 +12,7 @@ const MAX_TODO = 5;
 /** `health`. */
 export const healthCommand: MeshCommand = meshCommand({
   name: "health",
-  help: "Run the daily check of crashes, mailboxes, events, actions, threats, breakers, keys, KPIs, conflicts, churn, impedance, workers and backups.",
+  help: "Run the daily check of crashes, mailboxes, events, actions, threats, breakers, schedules, keys, KPIs, conflicts, churn, impedance, workers and backups.",
   details:
     "Each check is ok, attention (act today) or critical (act now), and names the command to run. Exit code 0 if " +
     "all are ok, otherwise 1.",
