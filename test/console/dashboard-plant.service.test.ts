@@ -4,6 +4,7 @@ import { type Dashboard, DESK, PHONE, shareBrowser } from "../support/dashboard.
 import { newDirectory, openMesh } from "../support/embedded.ts";
 import { readyValue } from "../support/mesh.ts";
 import { testWith } from "../support/programs.ts";
+import { dailySchedule, runDaysAhead } from "../support/wrong-date.ts";
 
 const test = testWith("chromium");
 const newPage = shareBrowser();
@@ -319,4 +320,33 @@ test("after a restart, a cascade acts within its window, and one that has missed
   await dashboard.reads("#events li", /operation failed.*dusk.*ended before it could begin/);
   await dashboard.reads("#health", /could not begin.*dusk/);
   await expect.poll(speed, { timeout: 30_000 }).toBe(3);
+});
+
+test("a schedule's row shows its last result, a miss as text, and that it is silent", async () => {
+  const slower = { type: "set-speed", speed: 1 };
+  const dataDir = newDirectory();
+  const rinse = dailySchedule(slower);
+  await runDaysAhead(5, { ...PLANT, dataDir, schedules: { rinse } });
+  let hasFailed = false;
+  const schedules = {
+    rinse,
+    slow: { cron: "*/4 * * * * *", select: "pump", payload: slower },
+    // It recurs until its first miss, so that a slow start cannot skip its only T.
+    tariff: {
+      at: (after: Date) => (hasFailed ? null : new Date(after.getTime() + 2_000)),
+      windowMs: 60_000,
+      payload() {
+        hasFailed = true;
+        throw new Error(`<img src=x onerror=alert(1)> ${"no price ".repeat(40)}`);
+      },
+    },
+  };
+  const { dashboard, page } = await open({ dataDir, schedules });
+  await dashboard.reads("#waiting li", /^slowCancel….*Last: .*SUCCESS, 6 of 6 READY$/);
+  await dashboard.reads("#waiting li", /^tariffNo next occurrenceLast: .*missed: .*<img src=x.*…$/);
+  await dashboard.reads("#waiting li", /^rinseCancel….*Last: none yetSilent until /);
+  await dashboard.reads("#health", /operations reset rinse.*tariff at .* missed: .*<img src=x/s);
+  expect(await page.locator("#waiting img, #health img").count()).toBe(0);
+  await page.locator("#waiting li").last().scrollIntoViewIfNeeded();
+  await dashboard.shoot("schedules");
 });

@@ -1,16 +1,19 @@
-/** The operations that wait for their T or for agents to catch up, each with a button that cancels it. The panel is hidden while there are none. */
+/**
+ * The operations that wait for their T or for agents to catch up, each with a button that cancels it, and each schedule's last result.
+ * The panel is hidden while it has no row.
+ */
 import { ask } from "../ask-dialog.ts";
 import { button, byId, element, fill, note, paragraph } from "../dom.ts";
 import { type DashboardSession, poll } from "../session.ts";
 import { clockTime, count, milliseconds } from "../words.ts";
+import { resultLines, type ScheduleStatus } from "./schedule-result.ts";
 
 const REFRESH_MS = 3_000;
-/** The id of a schedule's occurrence, such as `dim@2030-01-01T23:00:00.000Z`. */
-const OCCURRENCE = /^(.+)@\d{4}-\d\d-\d\dT[\d:.]+Z$/;
 
 /** A row of the command `operations`. */
 interface OpenOperation {
   readonly id: string;
+  readonly schedule?: string;
   readonly kind: string;
   readonly verb: string;
   readonly call?: { readonly kind: string; readonly action: string };
@@ -23,6 +26,12 @@ interface OpenOperation {
   readonly node?: string;
 }
 
+/** The data of the command `operations`. */
+interface OperationList {
+  readonly operations: readonly OpenOperation[];
+  readonly schedules: readonly ScheduleStatus[];
+}
+
 /** Refreshes the panel while the page is visible. `nowMs` reads the mesh's clock. */
 export function openWaiting(session: DashboardSession, nowMs: () => number): void {
   if (session.commandNamed("operations") === undefined) return;
@@ -31,17 +40,43 @@ export function openWaiting(session: DashboardSession, nowMs: () => number): voi
 
   async function refresh(): Promise<void> {
     try {
-      const { operations } = await session.look<{ operations: OpenOperation[] }>("operations");
+      const { operations, schedules } = await session.look<OperationList>("operations");
       const waiting = operations.filter(({ state, missing }) => state === "waiting" || missing);
-      section.hidden = waiting.length === 0;
+      section.hidden = waiting.length === 0 && schedules.length === 0;
       byId("waiting-title").textContent = `Waiting operations (${count(waiting.length)})`;
-      fill(target, element("ul", { class: "list" }, ...waiting.map(row)));
+      fill(target, element("ul", { class: "list" }, ...rowsOf(waiting, schedules)));
     } catch (error) {
       fill(target, note("bad", (error as Error).message));
     }
   }
 
-  function row(operation: OpenOperation): HTMLElement {
+  /** A schedule's result is in the row of its next occurrence. The schedules without one come last. */
+  function rowsOf(
+    waiting: readonly OpenOperation[],
+    schedules: readonly ScheduleStatus[],
+  ): HTMLElement[] {
+    const unplaced = new Map(schedules.map((schedule) => [schedule.name, schedule]));
+    const rows = waiting.map((operation) => {
+      const { schedule: name, state } = operation;
+      if (name === undefined || state !== "waiting") return row(operation);
+      const schedule = unplaced.get(name);
+      unplaced.delete(name);
+      return row(operation, schedule);
+    });
+    return [...rows, ...Array.from(unplaced.values(), rowWithoutOccurrence)];
+  }
+
+  function rowWithoutOccurrence(schedule: ScheduleStatus): HTMLElement {
+    return element(
+      "li",
+      { "data-key": `schedule ${schedule.name}` },
+      element("div", { class: "row" }, element("span", { class: "what mono" }, schedule.name)),
+      element("div", { class: "caption what" }, "No next occurrence"),
+      ...resultLines(schedule, nowMs()),
+    );
+  }
+
+  function row(operation: OpenOperation, schedule?: ScheduleStatus): HTMLElement {
     const { id } = operation;
     const cancel = session.mayRun("operations")
       ? button("Cancel…", () => askCancel(operation), { "aria-label": `Cancel ${id}` })
@@ -52,10 +87,11 @@ export function openWaiting(session: DashboardSession, nowMs: () => number): voi
       element(
         "div",
         { class: "row" },
-        element("span", { class: "what mono", title: id }, OCCURRENCE.exec(id)?.[1] ?? id),
+        element("span", { class: "what mono", title: id }, operation.schedule ?? id),
         cancel,
       ),
       element("div", { class: "caption what" }, describe(operation, nowMs())),
+      ...(schedule === undefined ? [] : resultLines(schedule, nowMs())),
     );
   }
 
@@ -70,7 +106,7 @@ export function openWaiting(session: DashboardSession, nowMs: () => number): voi
         note("mono", id),
         paragraph(describe(operation, nowMs())),
         paragraph("This cannot be undone."),
-        OCCURRENCE.test(id)
+        operation.schedule !== undefined
           ? paragraph("The later occurrences of a schedule still run.")
           : undefined,
       ],
