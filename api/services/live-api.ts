@@ -4,7 +4,6 @@ import type { ArrivalErrorCounts } from "../../coordination/kpis/kpis.ts";
 import type { OperationKind } from "../../coordination/kpis/operation-record.ts";
 import type { Verb } from "../actor/message.ts";
 import type { ActorRef } from "../actor/ref.ts";
-import type { MeshEvents } from "../mesh/mesh-events.ts";
 
 /** What a cell shows of its agent, as a byte: see {@link Live.cells}. */
 export type CellColumn = "impedance" | "state" | "class" | "operation";
@@ -50,7 +49,7 @@ export interface Live {
    * Calls `listener` with each later `operationEnded`, and returns the function that removes it. Unlike a listener of `mesh.on`, it
    * does not take the events that wait for the app's first listener.
    */
-  watchEnds(listener: (event: MeshEvents["operationEnded"]) => void): () => void;
+  watchEnds(listener: (end: OperationEnd) => void): () => void;
   /** For each of the ascending `boundsMs`, how many arrivals since the start were less than that from T. */
   arrivalErrorsBelow(boundsMs: readonly number[]): ArrivalErrorCounts;
 }
@@ -96,6 +95,20 @@ export interface RoleLoad {
   readonly messages: number;
   /** Restarts in this process, including those of spawned children. */
   readonly restarts: number;
+}
+
+/** What a feed shows of an `operationEnded`. */
+export interface OperationEnd {
+  readonly id: string;
+  readonly schedule?: string;
+  readonly result?: {
+    readonly status: string;
+    readonly ready: number;
+    readonly selected: number;
+    /** By reason. */
+    readonly skippedBy?: Readonly<Partial<Record<string, number>>>;
+  };
+  readonly error?: Error;
 }
 
 /** The occurrences of a schedule that have ended in this process, without the cancelled ones. */

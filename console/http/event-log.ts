@@ -4,6 +4,7 @@ import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
 import { describeSkips } from "../../api/mesh/skip-counts.ts";
 import { BY_OPERATOR, type Incident } from "../../api/services/incident-api.ts";
+import type { OperationEnd } from "../../api/services/live-api.ts";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { type FeedEvent, KEPT_PER_KIND } from "../dashboard/wire.ts";
 import { codeOf } from "../terminal/exit.ts";
@@ -167,7 +168,7 @@ function failureOf(id: string, subject: string, detail: string): Report {
 }
 
 /** The end of an operation that has waited for its T, which no caller on the page is told. */
-function endOf({ id, schedule, result, error }: MeshEvents["operationEnded"]): Report {
+function endOf({ id, schedule, result, error }: OperationEnd): Report {
   const about = { kind: "operation", subject: schedule ?? id, operationIds: [id] } as const;
   if (result === undefined) {
     const isCancelled = codeOf(error) === "MESH_CANCELLED";

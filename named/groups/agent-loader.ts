@@ -109,9 +109,13 @@ export function agentLoader(parts: MainParts, selections: KindSelections): Agent
 
 /** Loads the agents that selections such as `site:*` and `site:oslo` name, kind by kind. */
 export function selectionLoader({ whileLoaded }: AgentLoader): WhileLoaded {
-  return (selections, signal, work) => {
+  return <T>(
+    selections: readonly string[],
+    signal: AbortSignal,
+    work: (unloaded: number) => Promise<T>,
+  ) => {
     const byKind = [...Map.groupBy(selections, kindOfName)];
-    const loadFrom = (index: number, unloaded: number): ReturnType<typeof work> => {
+    const loadFrom = (index: number, unloaded: number): Promise<T> => {
       if (index === byKind.length) return work(unloaded);
       const [kind, names] = byKind[index];
       const keys = new Set(names.map(keyOfName));
