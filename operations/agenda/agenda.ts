@@ -1,3 +1,4 @@
+import { setMaxListeners } from "node:events";
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import { MeshStoppedError } from "../../api/actor/errors.ts";
 import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
@@ -93,8 +94,8 @@ export class Agenda {
   readonly #withdrawals: DeviceWithdrawals;
   readonly #inheritedOccurrences: InheritedOccurrences;
   readonly #runner: RecordRunner;
-  /** Changes whenever this node begins or ceases to lead. Undefined while it does not lead. */
-  #term: object | undefined;
+  /** A new one each time that this node begins to lead. Undefined while it does not lead. */
+  #term: AbortController | undefined;
   /** See {@link start}; undefined before that. */
   #inherited: Inheritance | undefined;
   /** The stored records of which the other nodes have yet to say whether they have begun. */
@@ -112,7 +113,7 @@ export class Agenda {
       ...ports,
       store: this.store,
       nodes: () => this.nodes,
-      term: () => this.#term,
+      term: () => this.#term?.signal,
       wake: () => this.wake(),
     };
     this.#ports = ports;
@@ -253,7 +254,9 @@ export class Agenda {
     const { open, thread, raise } = this.#ports;
     const inherited = this.#inherited as Inheritance;
     this.#inherited = { items: [], attempts: [], unsent: [] };
-    this.#term = {};
+    this.#term = new AbortController();
+    // Each schedule may wait for its payload.
+    setMaxListeners(0, this.#term.signal);
     for (const bytes of items) store.adopt(decodeItem(bytes), bytes.length);
     for (const item of inherited.items.map(decodeItem))
       if (!store.put(item) && isRecord(item))
@@ -342,6 +345,7 @@ export class Agenda {
   }
 
   #leave(error: Error, ifStored: Error): void {
+    this.#term?.abort(error);
     this.#term = undefined;
     this.#cancelTimer();
     for (const record of this.store.records)

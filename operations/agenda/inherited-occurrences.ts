@@ -35,8 +35,8 @@ export interface InheritedPorts {
   readonly occurrences: Occurrences;
   readonly withdrawals: DeviceWithdrawals;
   nodes(): AgendaNodes | undefined;
-  /** Changes whenever this node begins or ceases to lead. */
-  term(): object | undefined;
+  /** Aborts when this node ceases to lead; undefined while it does not lead. */
+  term(): AbortSignal | undefined;
 }
 
 /**
@@ -101,7 +101,11 @@ export class InheritedOccurrences {
     const isSame = (made: AgendaRecord): boolean =>
       differenceOf(askedOf(record), dateMs, askedOf(made)) === undefined;
     try {
-      const made = this.#ports.occurrences.made(schedule, timesAt(schedule, dateMs));
+      const made = this.#ports.occurrences.made(
+        schedule,
+        timesAt(schedule, dateMs),
+        this.#ports.term() as AbortSignal,
+      );
       return made instanceof Promise ? made.then(isSame, () => false) : isSame(made);
     } catch {
       return false;

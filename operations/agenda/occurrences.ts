@@ -105,9 +105,14 @@ export class Occurrences {
 
   /**
    * The record with its payload. It is a promise only if the payload is one, so that an operation can be withdrawn before it is sent.
-   * Fails with MESH_INVALID_OPTION, whose cause is what `payload` has thrown or why its value cannot be sent.
+   * Fails with MESH_INVALID_OPTION, whose cause is what `payload` has thrown or why its value cannot be sent. `signal`
+   * ends the wait for a promise in the same way.
    */
-  made(schedule: CheckedSchedule, times: OccurrenceTimes): AgendaRecord | Promise<AgendaRecord> {
+  made(
+    schedule: CheckedSchedule,
+    times: OccurrenceTimes,
+    signal: AbortSignal,
+  ): AgendaRecord | Promise<AgendaRecord> {
     const { name, payload } = schedule;
     const fail = (cause: unknown): never => {
       const text = `schedules.${name}.payload has failed, so no agent acts: ${thrownMessage(cause, 500)}`;
@@ -118,19 +123,26 @@ export class Occurrences {
       const value: unknown =
         typeof payload === "function" ? payload(new Date(times.dateMs)) : payload;
       return isThenable(value)
-        ? this.#inTime(value).then(recordWith).catch(fail)
+        ? this.#inTime(value, signal).then(recordWith).catch(fail)
         : recordWith(value);
     } catch (error) {
       return fail(error);
     }
   }
 
-  #inTime(payload: PromiseLike<unknown>): Promise<unknown> {
+  async #inTime(payload: PromiseLike<unknown>, signal: AbortSignal): Promise<unknown> {
     const late = new Deferred<never>();
     const cancel = this.#ports.later(PAYLOAD_MS, () =>
       late.reject(new Error(`its promise did not settle within ${PAYLOAD_MS} ms`)),
     );
-    return Promise.race([payload, late.promise]).finally(cancel);
+    const abort = (): void => late.reject(signal.reason);
+    signal.addEventListener("abort", abort, { once: true });
+    try {
+      return await Promise.race([payload, late.promise]);
+    } finally {
+      cancel();
+      signal.removeEventListener("abort", abort);
+    }
   }
 
   #recordOf(

@@ -85,13 +85,15 @@ export class RecordRunner {
     let made: AgendaRecord;
     try {
       const schedule = schedules.get(promised.schedule as string) as CheckedSchedule;
-      made = await occurrences.made(schedule, timesOf(promised));
+      signal.throwIfAborted();
+      made = await occurrences.made(schedule, timesOf(promised), signal);
     } catch (error) {
+      signal.throwIfAborted();
       logFailure(thread.ports.log, "warn", "an occurrence has no payload", { operation: id })(
         error,
       );
       // It is a miss only when it is due. Until then, a release can fix it.
-      if (line.release(entry) || signal.aborted) throw error;
+      if (line.release(entry)) throw error;
       const due = line.turn({ entry, record: promised }, true);
       wake();
       await due;

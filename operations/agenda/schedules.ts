@@ -21,8 +21,8 @@ export interface SchedulePorts extends ScheduleRunPorts {
   readonly thread: ThreadContext;
   readonly inherited: InheritedOccurrences;
   readonly withdrawals: DeviceWithdrawals;
-  /** Changes whenever this node begins or ceases to lead. */
-  term(): object | undefined;
+  /** Aborts when this node ceases to lead; undefined while it does not lead. */
+  term(): AbortSignal | undefined;
   wake(): void;
 }
 

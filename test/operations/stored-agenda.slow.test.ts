@@ -14,12 +14,13 @@ const PRELOAD = new URL("../support/stale-clock.mjs", import.meta.url);
 const LAMP = `import { defineKind } from "mesh-30k";
 export const lamp = defineKind({ state: () => ({ count: 0 }), actions: { add: (ctx, by) => (ctx.state.count += by) } });`;
 
-/** Runs `program` with a started `mesh` at `time` of 1 January 2099, and returns what it returns. */
+/** Runs `program` with a started `mesh` at `time` of that `day` of January 2099, and returns what it returns. */
 async function runAt(
   time: string,
   options: string,
   program: string,
   { directory } = projectWith({ "lamp.js": LAMP }),
+  day = "01",
 ) {
   const main = `import { setTimeout as sleep } from "node:timers/promises";
     import { createMesh, readCut } from "mesh-30k";
@@ -32,7 +33,7 @@ async function runAt(
     console.log(JSON.stringify(await (async () => { ${program} })()));
     await mesh.stop();`;
   writeFileSync(join(directory, "main.js"), main);
-  const behindMs = Date.now() - Date.parse(`2099-01-01T${time}Z`);
+  const behindMs = Date.now() - Date.parse(`2099-01-${day}T${time}Z`);
   const env = { ...process.env, BEHIND_MS: `${behindMs}`, NODE_OPTIONS: `--import ${PRELOAD}` };
   const run = promisify(execFile)(process.execPath, ["main.js"], {
     cwd: directory,
@@ -76,6 +77,58 @@ test.each(["journal", "frozen file"])("the agenda of a %s opens whole", async (s
     11,
     "MESH_CANCELLED",
     ["dusk@2099-01-02T18:00:00.000Z"],
+  ]);
+});
+
+/** The options of a release for a fixture `schedule-marks-…`. */
+function releaseOf(dataDir: string, cron: string, more = ""): string {
+  return `dataDir: ${JSON.stringify(dataDir)}, maxActive: 16, remoteKinds: { valve: { joinToken: "0123456789abcdef".repeat(2) } },
+    schedules: { dose: { cron: "${cron}", payload: "dose", select: "charger" }, ${more} }`;
+}
+
+const AFTER_THE_START = `const ends = [];
+  mesh.on("operationEnded", ({ id, result }) => ends.push([id, result?.ready]));
+  while (mesh.operations.list().some(({ arrivalMs }) => arrivalMs < Date.now())) await sleep(50);
+  await sleep(100);
+  return [await actsOf("feeder-1/charger-1"), ends, ids(), mesh.incidents().length];`;
+
+test.each([
+  ["12:00:00", "0 6 * * *", "02T06:00"],
+  ["12:00:00", "30 5 * * *", "02T05:30"],
+  ["12:00:00", "30 6 * * *", "02T06:30"],
+])("a schedule that 0.11.0 has run does not repeat at %s with %s", async (time, cron, next) => {
+  const options = releaseOf(copyOfData("schedule-marks-1"), cron);
+  const expected = [["dose"], [], [`dose@2099-01-${next}:00.000Z`], 0];
+  expect(await runAt(time, options, AFTER_THE_START)).toEqual(expected);
+});
+
+test.each([
+  ["0 6 * * *", "06:00"],
+  ["30 6 * * *", "06:30"],
+])(
+  "an occurrence that is overdue at the upgrade from 0.11.0 runs once with %s",
+  async (cron, time) => {
+    const options = releaseOf(copyOfData("schedule-marks-1"), cron);
+    expect(await runAt("07:00:00", options, AFTER_THE_START, undefined, "02")).toEqual([
+      ["dose", "dose"],
+      [[`dose@2099-01-02T${time}:00.000Z`, 10]],
+      [`dose@2099-01-03T${time}:00.000Z`],
+      0,
+    ]);
+  },
+);
+
+test("an agenda of the second format opens whole", async () => {
+  const open = `open: { cron: "30 12 * * *", select: "valve:*", payload: ["valve", "open"] }`;
+  const options = releaseOf(copyOfData("schedule-marks-2"), "0 6 * * *", open);
+  const program = `const [{ last }] = mesh.operations.schedules();
+    return [last.result, ...(await (async () => { ${AFTER_THE_START} })())];`;
+  expect(await runAt("07:00:00", options, program)).toEqual([
+    { status: "SUCCESS", ready: 10, selected: 10 },
+    ["dose"],
+    [["dose@2099-01-01T06:00:00.000Z", 10]],
+    ["open@2099-01-01T12:30:00.000Z", "dose@2099-01-02T06:00:00.000Z"],
+    0,
   ]);
 });
 
