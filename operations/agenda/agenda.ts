@@ -30,6 +30,7 @@ import { CatchUp } from "./catch-up.ts";
 import { DeviceWithdrawals } from "./device-withdrawals.ts";
 import { InheritedOccurrences } from "./inherited-occurrences.ts";
 import { OccurrenceEnds } from "./occurrence-ends.ts";
+import { OccurrenceKeeping } from "./occurrence-keeping.ts";
 import { type CheckedSchedule, Occurrences } from "./occurrences.ts";
 import { type KeepingPorts, RecordKeeping } from "./record-keeping.ts";
 import { NEAR_MS, RecordRunner } from "./record-runner.ts";
@@ -91,6 +92,7 @@ export class Agenda {
   readonly #schedules: Schedules;
   readonly #occurrences: Occurrences;
   readonly #ends: OccurrenceEnds;
+  readonly #occurrenceKeeping: OccurrenceKeeping;
   readonly #withdrawals: DeviceWithdrawals;
   readonly #inheritedOccurrences: InheritedOccurrences;
   readonly #runner: RecordRunner;
@@ -124,10 +126,20 @@ export class Agenda {
     const ends = new OccurrenceEnds({ ...base, clock });
     const withdrawals = new DeviceWithdrawals(base);
     const occurrences = new Occurrences({ ...base, withdrawals });
-    const parts = { ...base, sender, line, catchUp, ends, withdrawals, occurrences };
+    const parts = {
+      ...base,
+      sender,
+      line,
+      catchUp,
+      ends,
+      withdrawals,
+      occurrences,
+      schedules: () => this.#schedules,
+    };
+    const occurrenceKeeping = new OccurrenceKeeping(parts);
     const keeping = new RecordKeeping({
       ...parts,
-      schedules: () => this.#schedules,
+      occurrenceKeeping,
       isLeading: () => this.isLeading,
       reopen: (record) => this.#adopt(record),
       onEnded: (event) => {
@@ -135,9 +147,14 @@ export class Agenda {
         listeners.emit("operationEnded", event);
       },
     });
-    const inherited = new InheritedOccurrences({ ...parts, keeping });
+    const inherited = new InheritedOccurrences({ ...parts, keeping: occurrenceKeeping });
     const issue = (record: AgendaRecord): void => this.#adopt(record);
-    const schedules = new Schedules(ports.schedules, { ...parts, keeping, inherited, issue });
+    const schedules = new Schedules(ports.schedules, {
+      ...parts,
+      keeping: occurrenceKeeping,
+      inherited,
+      issue,
+    });
     const sendMissed = (): void => this.sendMissed();
     this.#runner = new RecordRunner({ ...parts, keeping, inherited, schedules, sendMissed });
     this.sender = sender;
@@ -145,6 +162,7 @@ export class Agenda {
     this.keeping = keeping;
     this.#catchUp = catchUp;
     this.#ends = ends;
+    this.#occurrenceKeeping = occurrenceKeeping;
     this.#withdrawals = withdrawals;
     this.#occurrences = occurrences;
     this.#inheritedOccurrences = inherited;
@@ -349,7 +367,7 @@ export class Agenda {
     this.#term = undefined;
     this.#cancelTimer();
     for (const record of this.store.records)
-      if (record.schedule !== undefined) this.keeping.detachUnsent(record, error);
+      if (record.schedule !== undefined) this.#occurrenceKeeping.detachUnsent(record, error);
     this.line.abandon(({ entry }) => (entry.isStored ? ifStored : error));
     this.#catchUp.abandon(error);
     this.store.clear();

@@ -10,8 +10,9 @@ import type { AgendaNodes } from "./agenda-nodes.ts";
 import { type AgendaRecord, askedOf, dueDateOf, keyOf, loadsAgents } from "./agenda-record.ts";
 import type { AgendaStore } from "./agenda-store.ts";
 import type { DeviceWithdrawals } from "./device-withdrawals.ts";
+import type { OccurrenceKeeping } from "./occurrence-keeping.ts";
 import { type CheckedSchedule, type Occurrences, timesAt } from "./occurrences.ts";
-import type { RecordKeeping } from "./record-keeping.ts";
+import { entriesOf } from "./record-entries.ts";
 
 /** On several nodes, a withdrawal needs this long to reach the sectors, ms. */
 const WITHDRAWAL_MS = 500;
@@ -31,7 +32,7 @@ export interface InheritedPorts {
   readonly later: Scheduler;
   readonly open: OpenOperations;
   readonly store: AgendaStore;
-  readonly keeping: RecordKeeping;
+  readonly keeping: OccurrenceKeeping;
   readonly occurrences: Occurrences;
   readonly withdrawals: DeviceWithdrawals;
   nodes(): AgendaNodes | undefined;
@@ -66,12 +67,12 @@ export class InheritedOccurrences {
 
   /** Whether it is too late to withdraw a begun occurrence. */
   hasRun(record: AgendaRecord): boolean {
-    const { store, keeping, nodes } = this.#ports;
+    const { store, open, nodes } = this.#ports;
     const afterMs = store.markOf(record.schedule as string)?.afterMs ?? 0;
     // An agent without an `act` has acted when it is READY, which is before T.
-    const hasActs = keeping
-      .entriesOf(record)
-      .some(({ phase, ready }) => phase === "recovering" && ready > 0);
+    const hasActs = entriesOf(open, record).some(
+      ({ phase, ready }) => phase === "recovering" && ready > 0,
+    );
     if (record.request.dateMs <= afterMs || hasActs) return true;
     const leadMs = nodes() === undefined || record.isEnded ? 0 : WITHDRAWAL_MS;
     return (
@@ -117,7 +118,7 @@ export class InheritedOccurrences {
     const { keeping } = this.#ports;
     const isInTime = await this.withdraw(record);
     if (isInTime === true) keeping.forget(record);
-    if (isInTime === false) keeping.endOccurrence(record, lost(record));
+    if (isInTime === false) keeping.end(record, lost(record));
   }
 
   /** Ends an occurrence's operation on all nodes, without a report. Resolves with whether no agent has acted; undefined if this node has ceased to lead. */
@@ -173,9 +174,9 @@ export class InheritedOccurrences {
     const isRun = this.hasRun(record) && dueDateOf(record) <= this.#nowMs;
     const mayReturn =
       others !== undefined && thread.ports.clock.nowMs() < this.#beganMs + RETURN_MS;
-    if (outcome !== undefined) keeping.endOccurrence(record, outcome);
+    if (outcome !== undefined) keeping.end(record, outcome);
     else if (!isRun) await this.#remakeOrEnd(record);
-    else if (!mayReturn) keeping.endOccurrence(record, lost(record));
+    else if (!mayReturn) keeping.end(record, lost(record));
   }
 }
 

@@ -16,18 +16,11 @@ import type { RecoveredAttempt } from "../orchestrator/operation-record.ts";
 import type { ReachedAgents } from "../orchestrator/reached-agents.ts";
 import type { ScatterGather } from "../orchestrator/scatter-gather.ts";
 import type { Skip } from "../orchestrator/skips.ts";
-import {
-  type AgendaRecord,
-  askedOf,
-  eventKeyOf,
-  expiryOf,
-  keyOf,
-  windowEndOf,
-} from "./agenda-record.ts";
+import { type AgendaRecord, askedOf, expiryOf } from "./agenda-record.ts";
 import type { AgendaStore } from "./agenda-store.ts";
 import type { CatchUp } from "./catch-up.ts";
-import type { OccurrenceEnds } from "./occurrence-ends.ts";
-import type { OccurrenceTimes } from "./occurrences.ts";
+import type { OccurrenceKeeping } from "./occurrence-keeping.ts";
+import { entriesOf } from "./record-entries.ts";
 import type { Schedules } from "./schedules.ts";
 import { newMessageId } from "./timed-call.ts";
 import type { Waiting, WaitingLine } from "./waiting-line.ts";
@@ -38,9 +31,6 @@ const RECALLED = new MeshError(
   "the mesh was halted or frozen before the operation's T; operations shows whether it waits again",
 );
 
-const CUT_OFF = "its process or node ended at about T";
-const NO_KNOWN_ACT = `${CUT_OFF}, and its window ended before any agent was known to have acted. Devices that had been told T may have`;
-
 /** Dependencies of {@link RecordKeeping}. */
 export interface KeepingPorts {
   readonly thread: ThreadContext;
@@ -50,7 +40,7 @@ export interface KeepingPorts {
   readonly store: AgendaStore;
   readonly line: WaitingLine;
   readonly catchUp: CatchUp;
-  readonly ends: OccurrenceEnds;
+  readonly occurrenceKeeping: OccurrenceKeeping;
   schedules(): Pick<Schedules, "needs" | "reconsider">;
   isLeading(): boolean;
   isPaused(): boolean;
@@ -72,10 +62,6 @@ export interface KeepingPorts {
  */
 export class RecordKeeping implements OperationObserver {
   readonly #ports: KeepingPorts;
-  /** The keys of the records whose operations are being withdrawn: see {@link unreported}. */
-  readonly #withdrawn = new Set<string>();
-  /** The keys of the occurrences whose acts were due when this node began to lead. */
-  readonly #cutOff = new Set<string>();
   /** The skipped agents of each first pass that have been noted as missing. They may have caught up since. */
   readonly #noted = new WeakMap<OperationEntry, Set<number>>();
 
@@ -87,29 +73,9 @@ export class RecordKeeping implements OperationObserver {
     return isRecorded && request !== undefined ? this.#ports.store.recordOf(request) : undefined;
   }
 
-  /** The entries of a record's operation on this node. */
-  entriesOf(record: AgendaRecord): OperationEntry[] {
-    const key = keyOf(record);
-    return this.#ports.open
-      .entriesOf(record.request.id)
-      .filter(
-        ({ isRecorded, asked: { request } }) =>
-          isRecorded && request && eventKeyOf(request) === key,
-      );
-  }
-
   /** Whether a record's operation is open on this node. */
   isOpen(record: AgendaRecord): boolean {
-    return this.entriesOf(record).length > 0;
-  }
-
-  /** Whether an occurrence has ended, or has reached its sectors. */
-  isSent(record: AgendaRecord): boolean {
-    if (record.phase !== "begun" || record.isEnded) return record.isEnded === true;
-    const entries = this.entriesOf(record);
-    return entries.length === 0
-      ? record.mayHaveActs === true
-      : entries.some(({ phase }) => phase !== "waiting");
+    return entriesOf(this.#ports.open, record).length > 0;
   }
 
   markBegun(record: AgendaRecord): void {
@@ -121,16 +87,6 @@ export class RecordKeeping implements OperationObserver {
     store.put({ ...current, phase: "begun", ...(mayHaveActs && { mayHaveActs }) });
   }
 
-  /** Gives an occurrence another gap or window. An attempt that has been sent keeps its own window. */
-  setTimes(record: AgendaRecord, { gapMs, windowMs }: Omit<OccurrenceTimes, "dateMs">): void {
-    const { store, line, catchUp } = this.#ports;
-    if (record.gapMs === gapMs && record.windowMs === windowMs) return;
-    const changed = { ...record, gapMs, windowMs };
-    store.put(changed);
-    line.replace(changed);
-    catchUp.replace(changed);
-  }
-
   /** Takes over what the journal has of an operation that the previous process had begun. */
   onRecovered(attempt: RecoveredAttempt): void {
     const { store, catchUp, reached } = this.#ports;
@@ -139,7 +95,7 @@ export class RecordKeeping implements OperationObserver {
     if (record === undefined) return;
     this.markBegun(record);
     if (record.options.catchUp !== true) return;
-    for (const entry of this.entriesOf(record))
+    for (const entry of entriesOf(this.#ports.open, record))
       if (entry.asked.kind === "scatter-gather" && entry.known.messageId !== record.messageId)
         entry.isJoinable = false;
     const isNoted = record.hasEarlyCatchUp && attempt.messageId === record.messageId;
@@ -206,7 +162,7 @@ export class RecordKeeping implements OperationObserver {
   }
 
   onEnding(entry: OperationEntry, outcome: Outcome): void {
-    const { store, line, catchUp, isLeading, reopen } = this.#ports;
+    const { store, line, catchUp, occurrenceKeeping, isLeading, reopen } = this.#ports;
     line.release(entry);
     const { aborted } = entry.controller.signal;
     const error = "error" in outcome ? outcome.error : undefined;
@@ -216,7 +172,7 @@ export class RecordKeeping implements OperationObserver {
     if (record === undefined || (entry.phase === "catching-up" && !aborted)) return;
     // Another node has it, and is followed.
     const isElsewhere = entry.phase === "recovering" && codeOf(outcome) === "MESH_NOTHING_LEFT";
-    if (this.#withdrawn.has(keyOf(record)) || (isElsewhere && record.schedule !== undefined))
+    if (occurrenceKeeping.isWithdrawn(record) || (isElsewhere && record.schedule !== undefined))
       return;
     if (this.mayWaitAgain(entry, error)) {
       reopen(this.putBack(entry, record));
@@ -244,40 +200,10 @@ export class RecordKeeping implements OperationObserver {
     if (!entry.isJoinable) return;
     if (record.schedule === undefined) this.#report(entry, record, outcome);
     else
-      this.endOccurrence(
+      occurrenceKeeping.end(
         record,
         aborted && entry.isWithdrawn ? { error: entry.controller.signal.reason } : outcome,
       );
-  }
-
-  /** Notes that an occurrence's acts were due when this node began to lead. */
-  noteCutOff(record: AgendaRecord): void {
-    if (!record.isEnded) this.#cutOff.add(keyOf(record));
-  }
-
-  /** Stores that an occurrence has ended, and reports that once. */
-  endOccurrence({ request }: AgendaRecord, outcome: Outcome): void {
-    const { store, ends, schedules, wake } = this.#ports;
-    const record = store.recordOf(request);
-    if (record?.schedule === undefined || record.isEnded) return;
-    const isCancelled = codeOf(outcome) === "MESH_CANCELLED";
-    store.put({ ...record, phase: isCancelled ? "cancelled" : "begun", isEnded: true });
-    schedules().reconsider(record.schedule);
-    wake();
-    const result =
-      this.#cutOff.delete(keyOf(record)) && "result" in outcome ? outcome.result : undefined;
-    const isOver = windowEndOf(record) <= this.#nowMs;
-    if (result?.ready === 0 && isOver) {
-      const error = new MeshError("MESH_NOBODY_IN_TIME", `${request.id}: ${NO_KNOWN_ACT}`);
-      ends.ended(record.schedule, request.dateMs, { error });
-      return;
-    }
-    const isCutOff =
-      result !== undefined && !result.quorum.achieved && (isOver || result.transit > 0);
-    const cutOff = isCutOff
-      ? `${CUT_OFF}, and only ${result.ready} of ${result.selected} agents are known to have acted`
-      : undefined;
-    ends.ended(record.schedule, request.dateMs, outcome, cutOff);
   }
 
   /** An operation that was stored without a record may be issued again too. */
@@ -368,45 +294,6 @@ export class RecordKeeping implements OperationObserver {
     };
     store.put(waiting);
     return waiting;
-  }
-
-  /** Runs `cancel`, and leaves the record as it is if its operation ends meanwhile. */
-  async unreported<T>(record: AgendaRecord, cancel: () => Promise<T>): Promise<T> {
-    this.#withdrawn.add(keyOf(record));
-    try {
-      return await cancel();
-    } finally {
-      this.#withdrawn.delete(keyOf(record));
-    }
-  }
-
-  /** Removes an occurrence that has not been sent, and whose window has ended. */
-  dropMissed(record: AgendaRecord, why: string): void {
-    const error = new MeshError("MESH_NOBODY_IN_TIME", `at: ${why}`);
-    for (const entry of this.entriesOf(record)) this.#ports.onNeverSent({ entry, record }, error);
-    this.forget(record);
-  }
-
-  /** Removes an occurrence without a report. It stops waiting and catching up. */
-  forget(record: AgendaRecord): void {
-    const { store, catchUp, schedules, wake } = this.#ports;
-    this.detachUnsent(
-      record,
-      new MeshError("MESH_CANCELLED", `${record.request.id} no longer waits`),
-    );
-    catchUp.drop(record);
-    store.remove(record);
-    this.#cutOff.delete(keyOf(record));
-    schedules().reconsider(record.schedule);
-    wake();
-  }
-
-  /** Ends the entries of an occurrence that have not been sent. Their end does not concern the record any more. */
-  detachUnsent(record: AgendaRecord, reason: Error): void {
-    for (const entry of this.entriesOf(record).filter(({ phase }) => phase === "waiting")) {
-      Object.assign(entry, { isRecorded: false, isStored: false, isJoinable: false });
-      entry.controller.abort(reason);
-    }
   }
 
   /** Removes the records that are no longer needed at `nowMs`, ms since the epoch. */

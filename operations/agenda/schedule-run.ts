@@ -3,13 +3,13 @@ import { thrownMessage } from "../../api/actor/error-details.ts";
 import { type AgendaRecord, type ScheduleMark, windowEndOf } from "./agenda-record.ts";
 import type { AgendaStore } from "./agenda-store.ts";
 import { MAX_ENDS, type OccurrenceEnds } from "./occurrence-ends.ts";
+import type { OccurrenceKeeping } from "./occurrence-keeping.ts";
 import {
   type CheckedSchedule,
   type Occurrences,
   type OccurrenceTimes,
   windowOf,
 } from "./occurrences.ts";
-import type { RecordKeeping } from "./record-keeping.ts";
 import { type Adoption, storedTimeOf } from "./schedule-adoption.ts";
 import { UpcomingTimes } from "./schedule-times.ts";
 
@@ -26,7 +26,7 @@ const WINDOW_ENDED =
 /** Dependencies of {@link ScheduleRun}. */
 export interface ScheduleRunPorts {
   readonly store: AgendaStore;
-  readonly keeping: RecordKeeping;
+  readonly keeping: OccurrenceKeeping;
   readonly occurrences: Occurrences;
   readonly ends: OccurrenceEnds;
   /** Makes a stored occurrence wait for its turn. */

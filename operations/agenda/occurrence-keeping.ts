@@ -1,0 +1,141 @@
+import type { ThreadContext } from "../../actors/thread/context.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import { wallNowMs } from "../../platform/clock.ts";
+import { codeOf, type OpenOperations, type Outcome } from "../orchestrator/open-operations.ts";
+import { type AgendaRecord, keyOf, windowEndOf } from "./agenda-record.ts";
+import type { AgendaStore } from "./agenda-store.ts";
+import type { CatchUp } from "./catch-up.ts";
+import type { OccurrenceEnds } from "./occurrence-ends.ts";
+import type { OccurrenceTimes } from "./occurrences.ts";
+import { entriesOf } from "./record-entries.ts";
+import type { Waiting, WaitingLine } from "./waiting-line.ts";
+
+const CUT_OFF = "its process or node ended at about T";
+const NO_KNOWN_ACT = `${CUT_OFF}, and its window ended before any agent was known to have acted. Devices that had been told T may have`;
+
+/** Dependencies of {@link OccurrenceKeeping}. */
+export interface OccurrenceKeepingPorts {
+  readonly thread: ThreadContext;
+  readonly open: OpenOperations;
+  readonly store: AgendaStore;
+  readonly line: WaitingLine;
+  readonly catchUp: CatchUp;
+  readonly ends: OccurrenceEnds;
+  schedules(): { reconsider(name?: string): void };
+  wake(): void;
+  onNeverSent(waiting: Waiting, error: Error): void;
+}
+
+/** Changes, ends and removes the records of occurrences, together with their entries. */
+export class OccurrenceKeeping {
+  readonly #ports: OccurrenceKeepingPorts;
+  /** The keys of the records whose operations are being withdrawn: see {@link unreported}. */
+  readonly #withdrawn = new Set<string>();
+  /** The keys of the occurrences whose acts were due when this node began to lead. */
+  readonly #cutOff = new Set<string>();
+
+  constructor(ports: OccurrenceKeepingPorts) {
+    this.#ports = ports;
+  }
+
+  /** Whether an occurrence's operation is open on this node. */
+  isOpen(record: AgendaRecord): boolean {
+    return entriesOf(this.#ports.open, record).length > 0;
+  }
+
+  /** Whether an occurrence has ended, or has reached its sectors. */
+  isSent(record: AgendaRecord): boolean {
+    if (record.phase !== "begun" || record.isEnded) return record.isEnded === true;
+    const entries = entriesOf(this.#ports.open, record);
+    return entries.length === 0
+      ? record.mayHaveActs === true
+      : entries.some(({ phase }) => phase !== "waiting");
+  }
+
+  /** Gives an occurrence another gap or window. An attempt that has been sent keeps its own window. */
+  setTimes(record: AgendaRecord, { gapMs, windowMs }: Omit<OccurrenceTimes, "dateMs">): void {
+    const { store, line, catchUp } = this.#ports;
+    if (record.gapMs === gapMs && record.windowMs === windowMs) return;
+    const changed = { ...record, gapMs, windowMs };
+    store.put(changed);
+    line.replace(changed);
+    catchUp.replace(changed);
+  }
+
+  /** Notes that an occurrence's acts were due when this node began to lead. */
+  noteCutOff(record: AgendaRecord): void {
+    if (!record.isEnded) this.#cutOff.add(keyOf(record));
+  }
+
+  /** Stores that an occurrence has ended, and reports that once. */
+  end({ request }: AgendaRecord, outcome: Outcome): void {
+    const { store, ends, schedules, wake } = this.#ports;
+    const record = store.recordOf(request);
+    if (record?.schedule === undefined || record.isEnded) return;
+    const isCancelled = codeOf(outcome) === "MESH_CANCELLED";
+    store.put({ ...record, phase: isCancelled ? "cancelled" : "begun", isEnded: true });
+    schedules().reconsider(record.schedule);
+    wake();
+    const result =
+      this.#cutOff.delete(keyOf(record)) && "result" in outcome ? outcome.result : undefined;
+    const isOver = windowEndOf(record) <= wallNowMs(this.#ports.thread.ports.clock);
+    if (result?.ready === 0 && isOver) {
+      const error = new MeshError("MESH_NOBODY_IN_TIME", `${request.id}: ${NO_KNOWN_ACT}`);
+      ends.ended(record.schedule, request.dateMs, { error });
+      return;
+    }
+    const isCutOff =
+      result !== undefined && !result.quorum.achieved && (isOver || result.transit > 0);
+    const cutOff = isCutOff
+      ? `${CUT_OFF}, and only ${result.ready} of ${result.selected} agents are known to have acted`
+      : undefined;
+    ends.ended(record.schedule, request.dateMs, outcome, cutOff);
+  }
+
+  /** Runs `cancel`, and leaves the record as it is if its operation ends meanwhile. */
+  async unreported<T>(record: AgendaRecord, cancel: () => Promise<T>): Promise<T> {
+    this.#withdrawn.add(keyOf(record));
+    try {
+      return await cancel();
+    } finally {
+      this.#withdrawn.delete(keyOf(record));
+    }
+  }
+
+  /** Whether a record's operation is being cancelled by {@link unreported}. */
+  isWithdrawn(record: AgendaRecord): boolean {
+    return this.#withdrawn.has(keyOf(record));
+  }
+
+  /** Removes an occurrence that has not been sent, and whose window has ended. */
+  dropMissed(record: AgendaRecord, why: string): void {
+    const error = new MeshError("MESH_NOBODY_IN_TIME", `at: ${why}`);
+    for (const entry of entriesOf(this.#ports.open, record))
+      this.#ports.onNeverSent({ entry, record }, error);
+    this.forget(record);
+  }
+
+  /** Removes an occurrence without a report. It stops waiting and catching up. */
+  forget(record: AgendaRecord): void {
+    const { store, catchUp, schedules, wake } = this.#ports;
+    this.detachUnsent(
+      record,
+      new MeshError("MESH_CANCELLED", `${record.request.id} no longer waits`),
+    );
+    catchUp.drop(record);
+    store.remove(record);
+    this.#cutOff.delete(keyOf(record));
+    schedules().reconsider(record.schedule);
+    wake();
+  }
+
+  /** Ends the entries of an occurrence that have not been sent. Their end does not concern the record any more. */
+  detachUnsent(record: AgendaRecord, reason: Error): void {
+    for (const entry of entriesOf(this.#ports.open, record).filter(
+      ({ phase }) => phase === "waiting",
+    )) {
+      Object.assign(entry, { isRecorded: false, isStored: false, isJoinable: false });
+      entry.controller.abort(reason);
+    }
+  }
+}
