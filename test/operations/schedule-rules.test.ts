@@ -348,6 +348,19 @@ test("an hourly time runs in both repeated hours of autumn", async () => {
   expect(await actsOf()).toEqual([0, 1, 2]);
 });
 
+test.each([
+  ["act", pump.act],
+  ["receive", undefined],
+])("an occurrence that some agents have had through %s refuses a changed tree", async (_, act) => {
+  const receive = (_, message, ctx) => (message === "hang" ? ctx.timers.sleep(25_000) : ready());
+  const agent = { pump: defineAgent({ ...pump, receive, act }) };
+  const { mesh } = await plant({ dose: { cron: "0 * * * *", payload: "dose" } }, { agent });
+  await mesh.advance(HOUR - 1000);
+  mesh.tell("line/pump-2", "hang");
+  await mesh.advance(3000);
+  await expect(mesh.redeploy({ tree: treeOf(3) })).rejects.toThrow("an operation is unfinished");
+});
+
 test("a removed schedule stops catching up", async () => {
   const schedules = { dose: { cron: "0 * * * *", payload: "dose" } };
   const { mesh, actsOf } = await plant(schedules);

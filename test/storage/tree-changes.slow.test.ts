@@ -181,7 +181,7 @@ test("a snapshot's routes follow their agent, and its breakers pass to none", as
   expect(moveLines(mesh)[0]).toMatch(/route around sector-1.*breaker of line-2/);
 }, 60_000);
 
-test("an unfinished operation refuses the change", async () => {
+test("an operation that has begun refuses the change of a snapshot, and waits again after a stop", async () => {
   const { start } = newPlant();
   const { cut } = await using(start(first), async (mesh) => {
     // One that may ask people begins at its call.
@@ -193,8 +193,9 @@ test("an unfinished operation refuses the change", async () => {
     return taken;
   });
   const refusal = /an operation is unfinished. Start with the previous tree/;
-  await expect(start(grown)).rejects.toThrow(refusal);
   await expect(newPlant().start(grown, { from: cut })).rejects.toThrow(refusal);
+  await using mesh = await start(grown);
+  expect(mesh.operations.list()).toMatchObject([{ state: "waiting" }]);
 }, 60_000);
 
 test("keys are issued again under their root, and no token or revocation passes to another agent", async () => {
