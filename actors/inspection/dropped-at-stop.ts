@@ -12,6 +12,6 @@ export function readDroppedAtStop(view: ThreadView): DroppedMessages | undefined
   const most = Object.entries(agents).map(([agent, each]) => `${agent} (${each})`);
   const text =
     `the stop dropped ${count} ${count === 1 ? "message" : "messages"}, most for ${most.join(", ")}. ` +
-    "Allow more time (deadlineMs, --drain). With a dataDir, a stop keeps the tells to fixed agents that are not volatile";
+    "Allow more time (deadlineMs, --drain). With a dataDir, a stop keeps the accepted tells to fixed agents that are not volatile";
   return { count, agents, text };
 }

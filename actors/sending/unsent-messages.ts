@@ -463,7 +463,7 @@ export class UnsentMessages implements TimerTarget {
     if (this.waiting > 0) this.retrySoon();
   }
 
-  /** At shutdown: dead-letters the messages that are still waiting. */
+  /** At shutdown: dead-letters the messages that are still waiting, except those that the journal has for the next start. */
   abandon(): void {
     const { deadLetters } = this.#hooks;
     this.#outgoing.abandon();
@@ -472,12 +472,12 @@ export class UnsentMessages implements TimerTarget {
       const isAhead = ahead === "writing" || ahead === "confirming" || ahead === "written";
       const isRepeated = turn?.key !== undefined && !turn.isOver;
       this.#prepared.restore(entry);
-      if (ahead !== "rejected" && replaces === undefined)
+      if (!isAhead && ahead !== "rejected" && replaces === undefined)
         deadLetters.deadLetterUnsent(
           this.#prepared.header,
           length,
           DeadLetterCode.MESH_STOPPING,
-          isAhead || isRepeated,
+          isRepeated,
         );
       if (isAhead) this.#writeAhead?.leaveToNextStart(entry);
       else if (ahead !== "rejected") entry.receipt?.settle("dropped");

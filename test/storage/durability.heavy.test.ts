@@ -102,6 +102,16 @@ describe("a mesh that stops gracefully", () => {
     expect(again.status().lost).toBe(0);
   });
 
+  test("does not make a dead letter of a durable tell that it delivers at its next start", async () => {
+    const mesh = await startMesh("commanded", { dataDir });
+    const receipt = mesh.tell(AGENT, { do: "note", id: "durable" }, { durable: true });
+    await mesh.stop({ deadlineMs: 0 });
+    expect([await receipt, mesh.deadLetters.list()]).toEqual(["accepted", []]);
+    await using again = await startMesh("commanded", { dataDir });
+    await settled(again);
+    expect(await call(again, AGENT, { do: "seen" })).toEqual(["durable"]);
+  });
+
   test("writes nothing when no durability is requested", async () => {
     {
       await using mesh = await startMesh("commanded", { dataDir });
