@@ -346,6 +346,7 @@ export class VirtualProcess
       dispatcher.outbox.waiting === 0 &&
       dispatcher.journal?.isWaiting !== true &&
       this.isWritten &&
+      !this.main.operations.open.isClosing &&
       dispatcher.ports.clock.nowMs() >= gathers.embargoEndMs &&
       statusReader.inFlight() === countPartsDueAfter(gathers.all, dispatcher.view, endMs)
     );

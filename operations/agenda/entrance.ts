@@ -12,7 +12,7 @@ import type { OperationEntry, OperationResult } from "../orchestrator/operation-
 import { checkStrategy, planOperation } from "../orchestrator/operation-plan.ts";
 import { requestFactsOf } from "../orchestrator/operation-request.ts";
 import type { Orchestrator } from "../orchestrator/orchestrator.ts";
-import { RowSelection, type Selection, type Selector } from "../orchestrator/selection.ts";
+import type { Selection, Selector } from "../orchestrator/selection.ts";
 import type { Agenda } from "./agenda.ts";
 import { type AgendaRecord, askedOf } from "./agenda-record.ts";
 import type { TimedCall } from "./timed-call.ts";
@@ -108,9 +108,7 @@ export class Entrance {
     return open.call({ kind, payload, verb, request, ...defined({ aheadMs }) }, options, (entry) =>
       this.admit(this.#admissionOf(call, entry), async (leftMs) => {
         const { signal } = entry.controller;
-        // The rows that the runtime has chosen may have other agents after a pause.
-        if (isBackingUp() && !(options.select instanceof RowSelection))
-          await this.#backupEnded(signal);
+        if (isBackingUp()) await this.#backupEnded(signal);
         const own = { ...options, ...defined({ timeoutMs: leftMs }), entry, signal };
         return strategy === undefined
           ? orchestrator.scatterGather(operation, own, usualMs())

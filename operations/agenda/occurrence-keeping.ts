@@ -31,8 +31,8 @@ export class OccurrenceKeeping {
   readonly #ports: OccurrenceKeepingPorts;
   /** The keys of the records whose operations are being withdrawn: see {@link unreported}. */
   readonly #withdrawn = new Set<string>();
-  /** The keys of the occurrences whose acts were due when this node began to lead. */
-  readonly #cutOff = new Set<string>();
+  /** By key: the occurrences whose acts were due when this node began to lead, and whether their window had ended by then. */
+  readonly #cutOff = new Map<string, boolean>();
 
   constructor(ports: OccurrenceKeepingPorts) {
     this.#ports = ports;
@@ -64,7 +64,11 @@ export class OccurrenceKeeping {
 
   /** Notes that an occurrence's acts were due when this node began to lead. */
   noteCutOff(record: AgendaRecord): void {
-    if (!record.isEnded) this.#cutOff.add(keyOf(record));
+    if (!record.isEnded) this.#cutOff.set(keyOf(record), this.#isOver(record));
+  }
+
+  #isOver(record: AgendaRecord): boolean {
+    return windowEndOf(record) <= wallNowMs(this.#ports.thread.ports.clock);
   }
 
   /** Stores that an occurrence has ended, and reports that once. */
@@ -76,16 +80,18 @@ export class OccurrenceKeeping {
     store.put({ ...record, phase: isCancelled ? "cancelled" : "begun", isEnded: true });
     schedules().reconsider(record.schedule);
     wake();
+    const wasOver = this.#cutOff.get(keyOf(record));
     const result =
       this.#cutOff.delete(keyOf(record)) && "result" in outcome ? outcome.result : undefined;
-    const isOver = windowEndOf(record) <= wallNowMs(this.#ports.thread.ports.clock);
-    if (result?.ready === 0 && isOver) {
+    if (result?.ready === 0 && wasOver) {
       const error = new MeshError("MESH_NOBODY_IN_TIME", `${request.id}: ${NO_KNOWN_ACT}`);
       ends.ended(record.schedule, request.dateMs, { error });
       return;
     }
     const isCutOff =
-      result !== undefined && !result.quorum.achieved && (isOver || result.transit > 0);
+      result !== undefined &&
+      !result.quorum.achieved &&
+      (this.#isOver(record) || result.transit > 0);
     const cutOff = isCutOff
       ? `${CUT_OFF}, and only ${result.ready} of ${result.selected} agents are known to have acted`
       : undefined;

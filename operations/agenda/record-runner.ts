@@ -16,7 +16,7 @@ import { type CheckedSchedule, type Occurrences, timesOf } from "./occurrences.t
 import type { RecordKeeping } from "./record-keeping.ts";
 import type { RecordSender, Turn } from "./record-sender.ts";
 import type { Schedules } from "./schedules.ts";
-import type { Waiting, WaitingLine } from "./waiting-line.ts";
+import type { Notice, Waiting, WaitingLine } from "./waiting-line.ts";
 
 /** The operating mode at the call judges an operation whose T is at most this far away, ms. */
 export const NEAR_MS = 60_000;
@@ -55,20 +55,54 @@ export class RecordRunner {
     first: AgendaRecord,
     onProgress?: CallOptions["onProgress"],
   ): Promise<OperationResult> {
-    const { store, line, keeping, wake } = this.#ports;
+    const { store, keeping } = this.#ports;
     Object.assign(entry, { isRecorded: true, isStored: store.isStored(first) });
     for (let record = first; ; record = keeping.putBack(entry, this.#current(record))) {
       entry.phase = "waiting";
-      const turn = line.turn({ entry, record });
-      wake();
-      const hasWaited = await turn;
       try {
-        if (record.schedule !== undefined)
-          record = await this.#beginOccurrence(entry, this.#current(record));
-        return await this.#loadAndSend({ entry, record }, hasWaited, onProgress);
+        return await this.#withAgentsLoaded({ entry, record }, async (isDue) => {
+          const hasWaited = isDue || (await this.#turn({ entry, record: this.#current(record) }));
+          if (record.schedule !== undefined)
+            record = await this.#beginOccurrence(entry, this.#current(record));
+          return this.#loadAndSend({ entry, record }, hasWaited, onProgress);
+        });
       } catch (error) {
         if (!keeping.mayWaitAgain(entry, error)) throw error;
       }
+    }
+  }
+
+  #turn(waiting: Waiting, notice?: Notice): Promise<boolean> {
+    const turn = this.#ports.line.turn(waiting, notice);
+    this.#ports.wake();
+    return turn;
+  }
+
+  /**
+   * Loads a record's idle agents well before its turn, and keeps them loaded during `work`. It still selects them in its turn.
+   * `isDue` says that it has had that turn already, because it is overdue.
+   */
+  async #withAgentsLoaded(
+    waiting: Waiting,
+    work: (isDue: boolean) => Promise<OperationResult>,
+  ): Promise<OperationResult> {
+    const { sender, line, thread } = this.#ports;
+    const { entry, record } = waiting;
+    if (record.loads === undefined || sender.named === undefined) return work(false);
+    await this.#turn(waiting, "load");
+    if (line.isLeading(entry)) return work(true);
+    let result: Promise<OperationResult> | undefined;
+    try {
+      return await sender.named.whileLoaded(record.loads, entry.controller.signal, () => {
+        result = work(false);
+        return result;
+      });
+    } catch (error) {
+      if (result !== undefined || entry.controller.signal.aborted) throw error;
+      // They are loaded again in its turn, and a failure then is its end.
+      const text = "could not load the agents of an occurrence yet";
+      logFailure(thread.ports.log, "warn", text, { operation: record.request.id })(error);
+      return work(false);
     }
   }
 
@@ -79,7 +113,7 @@ export class RecordRunner {
 
   /** Makes an occurrence's payload, and returns its record with that. */
   async #beginOccurrence(entry: OperationEntry, promised: AgendaRecord): Promise<AgendaRecord> {
-    const { store, line, occurrences, schedules, nodes, thread, wake } = this.#ports;
+    const { store, line, occurrences, schedules, nodes, thread } = this.#ports;
     const { id } = promised.request;
     const { signal } = entry.controller;
     let made: AgendaRecord;
@@ -94,9 +128,7 @@ export class RecordRunner {
       );
       // It is a miss only when it is due. Until then, a release can fix it.
       if (line.release(entry)) throw error;
-      const due = line.turn({ entry, record: promised }, true);
-      wake();
-      await due;
+      await this.#turn({ entry, record: promised }, "due");
       throw error;
     }
     signal.throwIfAborted();

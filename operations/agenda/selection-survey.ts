@@ -6,7 +6,7 @@ import { defaultQuorum, planGather, planOperation } from "../orchestrator/operat
 import { type AgendaRecord, loadsAgents } from "./agenda-record.ts";
 
 /** Time that an operation gets to load its named agents, and for a `prepare` that is not measured yet, ms. */
-const LOAD_MS = 50_000;
+export const LOAD_MS = 50_000;
 
 /** What a record's selection has at the moment. */
 export interface Survey {
@@ -30,23 +30,6 @@ export class SelectionSurveys {
   of(record: AgendaRecord): Survey {
     if (record.all !== undefined)
       return { selected: 0, longestMs: 0, noticeMs: loadsAgents(record) ? LOAD_MS : Infinity };
-    if (loadsAgents(record)) return this.#surveyWithLoads(record);
-    return this.#cached(record);
-  }
-
-  /** None of the agents that it loads may be active now. */
-  #surveyWithLoads(record: AgendaRecord): Survey {
-    const { options, operation } = record;
-    const active = this.#ports.selector.withCapabilities(
-      options.select,
-      operation.requiresCapabilities ?? [],
-    );
-    const survey =
-      active.length === 0 ? { selected: 0, longestMs: 0, noticeMs: 0 } : this.#cached(record);
-    return { ...survey, noticeMs: survey.noticeMs + LOAD_MS };
-  }
-
-  #cached(record: AgendaRecord): Survey {
     const { request, operation } = record;
     const { readyBy, payloadWeight, aheadMs } = operation;
     const asksPeople = record.options.peopleTimeoutMs !== undefined;

@@ -4,7 +4,7 @@ import { attempt } from "../../coordination/primitives/values.ts";
 import { wallOffsetMs } from "../../platform/clock.ts";
 import type { OperationEntry } from "../orchestrator/operation-entry.ts";
 import { type AgendaRecord, dueDateOf, keyOf } from "./agenda-record.ts";
-import type { SelectionSurveys, Survey } from "./selection-survey.ts";
+import { LOAD_MS, type SelectionSurveys, type Survey } from "./selection-survey.ts";
 
 /** A selection is surveyed again this long before its operation would begin, ms. */
 const LOOK_MS = 60_000;
@@ -19,10 +19,12 @@ export interface Waiting {
   readonly record: AgendaRecord;
 }
 
+/** When a turn comes: when the operation is to `begin`, earlier to `load` its named agents, or only when its acts are `due`. */
+export type Notice = "load" | "begin" | "due";
+
 interface Place extends Waiting {
   record: AgendaRecord;
-  /** Whether its turn comes only when its acts are due. */
-  readonly hasNoNotice: boolean;
+  readonly notice: Notice;
   survey: Survey;
   isSurveyFinal: boolean;
   /** Whether it has been passed over at least once. */
@@ -65,9 +67,9 @@ export class WaitingLine {
 
   /**
    * Resolves when an operation is to begin, with whether it has had to wait. Rejects with MESH_NOBODY_IN_TIME if its window has
-   * ended before that, and with the reason of its entry's signal. With `hasNoNotice`, it waits until its acts are due.
+   * ended before that, and with the reason of its entry's signal.
    */
-  turn({ entry, record }: Waiting, hasNoNotice = false): Promise<boolean> {
+  turn({ entry, record }: Waiting, notice: Notice = "begin"): Promise<boolean> {
     const { signal } = entry.controller;
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
@@ -75,7 +77,7 @@ export class WaitingLine {
       const place: Place = {
         entry,
         record,
-        hasNoNotice,
+        notice,
         survey: NO_AGENTS,
         isSurveyFinal: false,
         hasWaited: false,
@@ -122,6 +124,11 @@ export class WaitingLine {
 
   #isBehind(dateMs: number): boolean {
     return [...this.#leading.values()].some((leadingMs) => leadingMs <= dateMs);
+  }
+
+  /** Whether an operation has had its turn after its T, so that later ones wait for it. */
+  isLeading(entry: OperationEntry): boolean {
+    return this.#leading.has(entry);
   }
 
   /** Call it when later operations cannot overtake this one any more. True if it has kept them waiting. */
@@ -174,7 +181,8 @@ export class WaitingLine {
 
   /** When to begin an operation, or to survey its selection again. */
   #beginMs(place: Place, dateMs: number, nowMs: number, marginMs: number): number {
-    if (place.hasNoNotice) return dueDateOf(place.record);
+    if (place.notice === "due") return dueDateOf(place.record);
+    if (place.notice === "load") return dueDateOf(place.record) - LOAD_MS - marginMs;
     const dueMs = (): number => dateMs - place.survey.noticeMs - marginMs;
     if (!place.isSurveyFinal) {
       if (nowMs < dueMs() - LOOK_MS) return dueMs() - LOOK_MS;

@@ -107,6 +107,16 @@ export class OpenOperations implements Operations {
     return [...this.#entries.keys()].filter((entry) => this.#isCoordinated(entry));
   }
 
+  /** Whether an operation has all its reports, and waits only until the journal has its end. */
+  get isClosing(): boolean {
+    const { gathers } = this.#ports;
+    const hasEnded = (gather: Gather): boolean => gathers.gatherOf(gather.operation) !== gather;
+    return this.entries.some(
+      (entry) =>
+        entry.phase === "running" && entry.running.size > 0 && entry.gathers.every(hasEnded),
+    );
+  }
+
   #isCoordinated(entry: OperationEntry): boolean {
     return !entry.gathers.some((each) => this.#ports.gathers.isSuperseded(each));
   }

@@ -25,6 +25,7 @@ export async function drain(
       outbox.waiting === 0 &&
       journal?.isWaiting !== true &&
       !hasOpenLaters(dispatcher.view) &&
+      !mainServices.operations.open.isClosing &&
       systemClock.nowMs() > gathers.embargoEndMs &&
       statusReader.inFlight() === deferred();
     still = idle ? still + 1 : 0;

@@ -154,12 +154,37 @@ describe("named agents", () => {
           .then(() => mesh.advance(HOUR))
           .then(() => mesh.thaw()),
     ],
-  ])("act once after %s 15 s before T", async (_, interrupt) => {
-    const { mesh, counts, ends } = await sites("site:*");
-    await mesh.advance(START + 3 * HOUR - 15_000 - mesh.nowMs);
-    await interrupt(mesh);
-    await mesh.advance(HOUR);
-    expect([await counts(), ends.map(({ result }) => result?.ready)]).toEqual([[11, 11, 11], [3]]);
+  ])("act once after %s shortly before T", async (_, interrupt) => {
+    for (const leadMs of [15_000, 1000]) {
+      const { mesh, counts, ends } = await sites("site:*");
+      await mesh.advance(START + 3 * HOUR - leadMs - mesh.nowMs);
+      await interrupt(mesh);
+      await mesh.advance(HOUR);
+      expect([await counts(), ends.map(({ result }) => result?.ready)]).toEqual([
+        [11, 11, 11],
+        [3],
+      ]);
+    }
+  });
+
+  test("that are created shortly before T take part", async () => {
+    const { mesh, ends } = await sites("site:*");
+    await mesh.advance(START + 3 * HOUR - 5000 - mesh.nowMs);
+    await mesh.get("site", "new").defrost(10);
+    await mesh.advance(MINUTE);
+    expect([await mesh.get("site", "new").defrost(0), ends[0].result.ready]).toEqual([11, 4]);
+  });
+
+  test("get a call of all that a backup has paused", async () => {
+    const { mesh, counts } = await sites("site:*");
+    const calls = [];
+    mesh.on(
+      "state",
+      (state) => state === "frozen" && calls.push(mesh.all("site", { at: "in 1s" }).defrost()),
+    );
+    await Promise.all([mesh.all("site").defrost(), mesh.liveCut()]);
+    expect(await Promise.all(calls)).toMatchObject([{ ready: 3 }]);
+    expect(await counts()).toEqual([12, 12, 12]);
   });
 
   test("that do not fit in maxActive make the occurrence a miss", async () => {
@@ -359,6 +384,15 @@ test.each([
   mesh.tell("line/pump-2", "hang");
   await mesh.advance(3000);
   await expect(mesh.redeploy({ tree: treeOf(3) })).rejects.toThrow("an operation is unfinished");
+});
+
+test("a stop lets an occurrence that is due end, so the tree can change", async () => {
+  const { mesh, listen, actsOf } = await plant({ dose: { cron: "0 * * * *", payload: "dose" } });
+  const ends = listen();
+  await mesh.advance(HOUR - 1000);
+  await mesh.redeploy({ tree: treeOf(3) });
+  await mesh.advance(MINUTE);
+  expect([await actsOf(), ends.map(({ result }) => result?.ready)]).toEqual([["dose"], [2]]);
 });
 
 test("a removed schedule stops catching up", async () => {
