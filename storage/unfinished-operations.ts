@@ -89,11 +89,15 @@ export class UnfinishedOperations {
     items: readonly AgendaItem[],
     nowMs: number,
   ): AgendaRecord | undefined {
-    const isAlone = this.#ports.agenda.nodes === undefined;
-    // This node's journal does not have the acts of other nodes.
-    if (hasActs || (earlier?.ready ?? 0) > 0 || (!isAlone && arrivalMs <= nowMs)) return undefined;
     const record = recordBefore(items, messageId);
-    return record !== undefined && loadsAgents(record) ? record : undefined;
+    if (record === undefined || !loadsAgents(record) || hasActs || (earlier?.ready ?? 0) > 0)
+      return undefined;
+    // This node's journal does not have the acts of other nodes.
+    const isAlone =
+      record.schedule === undefined
+        ? this.#ports.agenda.nodes === undefined
+        : !record.hadOtherNodes;
+    return isAlone || arrivalMs > nowMs ? record : undefined;
   }
 
   #resumeJournaled(

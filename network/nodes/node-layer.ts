@@ -234,13 +234,17 @@ export class NodeLayer implements Nodes {
   }
 
   async leave(drainMs: number): Promise<void> {
+    const { local, clock } = this.#ports;
+    const startMs = clock.nowMs();
+    // At most half of the time, so that the handover has the rest.
+    await local.agenda.finishImminent(startMs + drainMs / 2);
     if (this.#nodes.member !== undefined)
       await Promise.all([
         this.services.publishHandover(),
         this.services.route.publish(),
         this.services.operations.agenda.flush(),
       ]);
-    await this.#nodes.member?.leave(drainMs);
+    await this.#nodes.member?.leave(Math.max(0, drainMs - (clock.nowMs() - startMs)));
   }
 
   /** Number of messages held for other nodes, if no other node stays alive to take them; otherwise 0. */

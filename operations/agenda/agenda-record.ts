@@ -52,6 +52,8 @@ export interface AgendaRecord {
   readonly loads?: readonly string[];
   /** For an occurrence: agents may act on it without a further write to the agenda. Until then it is certain that none has. */
   readonly mayHaveActs?: true | undefined;
+  /** For an occurrence: the mesh has had several nodes since it began, so no single journal has all its acts. */
+  readonly hadOtherNodes?: true | undefined;
   /** For an occurrence: its `operationEnded` has been reported. */
   readonly isEnded?: true;
   /** T was given as a delay. */

@@ -19,19 +19,22 @@ import {
   type AgendaRecord,
   askedOf,
   decodeItem,
+  dueDateOf,
   encodeItem,
   isKeyOfMark,
   isMark,
   isRecord,
   loadsAgents,
+  recordBefore,
 } from "./agenda-record.ts";
 import { AgendaStore } from "./agenda-store.ts";
 import { CatchUp } from "./catch-up.ts";
 import { DeviceWithdrawals } from "./device-withdrawals.ts";
-import { InheritedOccurrences } from "./inherited-occurrences.ts";
+import { IMMINENT_MS, InheritedOccurrences } from "./inherited-occurrences.ts";
 import { OccurrenceEnds } from "./occurrence-ends.ts";
 import { OccurrenceKeeping } from "./occurrence-keeping.ts";
 import { type CheckedSchedule, Occurrences } from "./occurrences.ts";
+import { entriesOf } from "./record-entries.ts";
 import { type KeepingPorts, RecordKeeping } from "./record-keeping.ts";
 import { NEAR_MS, RecordRunner } from "./record-runner.ts";
 import { RecordSender } from "./record-sender.ts";
@@ -47,6 +50,8 @@ const NODES_MARGIN_MS = 60_000;
 const MAX_WAIT_MS = 86_400_000;
 /** Delay before the other nodes are asked again whether they have an operation, ms. */
 const AGAIN_MS = 250;
+/** The interval at which a stop looks whether an occurrence has ended, ms. */
+const POLL_MS = 10;
 
 /** What a process has got from the one before it. */
 export interface Inheritance {
@@ -54,7 +59,7 @@ export interface Inheritance {
   readonly items: readonly Uint8Array[];
   /** What the journal has of the attempts that had begun. */
   readonly attempts: readonly RecoveredAttempt[];
-  /** The records of the attempts that are not resumed, as they were before those: see `recordBefore`. */
+  /** The records of the attempts that are not resumed, because no agent has acted on them: see `recordBefore`. */
   readonly unsent: readonly AgendaRecord[];
 }
 
@@ -116,6 +121,7 @@ export class Agenda {
       store: this.store,
       nodes: () => this.nodes,
       term: () => this.#term?.signal,
+      hasLeft: () => ports.isStopping() && this.nodes?.hasRole === false,
       wake: () => this.wake(),
     };
     this.#ports = ports;
@@ -281,7 +287,13 @@ export class Agenda {
         raise(
           `the operation ${item.request.id} is too large for this mesh to store, and does not run`,
         );
-    if (this.nodes === undefined) for (const record of inherited.unsent) store.put(record);
+    for (const { messageId, request } of inherited.unsent) {
+      // Another node may have led meanwhile.
+      const record = store.recordOf(request)?.hadOtherNodes
+        ? undefined
+        : recordBefore(store.items, messageId);
+      if (record?.schedule !== undefined) store.put(record);
+    }
     this.#ends.begin();
     this.#withdrawals.begin();
     this.#inheritedOccurrences.begin();
@@ -402,6 +414,22 @@ export class Agenda {
     return (async () => {
       while (due.some(isUnsent) && thread.ports.clock.nowMs() < endMs) await pauseOn(later, 0);
     })();
+  }
+
+  /**
+   * Before this node gives up its role: resolves when the occurrences that are about to act have ended, or at `endMs` of the mesh clock.
+   * Its successor could not tell whether they have acted.
+   */
+  async finishImminent(endMs: number): Promise<void> {
+    const { later, thread } = this.#ports;
+    const imminent = this.store.records.filter(
+      (record) =>
+        record.schedule !== undefined && Math.abs(dueDateOf(record) - this.#nowMs) <= IMMINENT_MS,
+    );
+    const isRunning = (record: AgendaRecord): boolean =>
+      entriesOf(this.#ports.open, record).some(({ phase }) => phase === "running");
+    while (imminent.some(isRunning) && thread.ports.clock.nowMs() < endMs)
+      await pauseOn(later, POLL_MS);
   }
 
   /** Call it about once a second. */

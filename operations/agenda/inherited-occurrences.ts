@@ -17,7 +17,7 @@ import { entriesOf } from "./record-entries.ts";
 /** On several nodes, a withdrawal needs this long to reach the sectors, ms. */
 const WITHDRAWAL_MS = 500;
 /** A node that is alone stores that an occurrence may have acts this long before they are due, ms. It checks once a second. */
-const IMMINENT_MS = 3_000;
+export const IMMINENT_MS = 3_000;
 /** How long a new orchestrator waits for the node whose journal may have an occurrence that is due, ms. */
 const RETURN_MS = 10_000;
 /** Delay before the other nodes are asked again, ms. */
@@ -139,9 +139,13 @@ export class InheritedOccurrences {
     return undefined;
   }
 
-  /** Whether the store must say now that a begun occurrence may have acts. The nodes that stay act without their orchestrator. */
-  mustNoteActs(record: AgendaRecord): boolean {
-    return this.#ports.nodes()?.isAlone !== true || dueDateOf(record) - IMMINENT_MS <= this.#nowMs;
+  /** A begun occurrence as the shared store must have it now. The nodes that stay act without their orchestrator. */
+  withPossibleActs(record: AgendaRecord): AgendaRecord {
+    const hasOthers = this.#ports.nodes()?.isAlone !== true;
+    const mayHaveActs = hasOthers || dueDateOf(record) - IMMINENT_MS <= this.#nowMs || undefined;
+    const hadOtherNodes = hasOthers || record.hadOtherNodes;
+    const isSame = mayHaveActs === record.mayHaveActs && hadOtherNodes === record.hadOtherNodes;
+    return isSame ? record : { ...record, mayHaveActs, hadOtherNodes };
   }
 
   /** Looks after a begun occurrence that has not ended. Call it about once a second. */
@@ -151,9 +155,9 @@ export class InheritedOccurrences {
     const key = keyOf(record);
     const isOpen = keeping.isOpen(record);
     const isAhead = dueDateOf(record) > this.#nowMs;
-    const mayHaveActs = this.mustNoteActs(record) || undefined;
-    if (nodes() !== undefined && (isOpen || isAhead) && mayHaveActs !== record.mayHaveActs)
-      store.put({ ...record, mayHaveActs });
+    const noted =
+      nodes() !== undefined && (isOpen || isAhead) ? this.withPossibleActs(record) : record;
+    if (noted !== record) store.put(noted);
     if (isOpen || followed.has(key)) return;
     followed.add(key);
     const fields = { operation: record.request.id };

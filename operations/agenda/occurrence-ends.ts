@@ -65,12 +65,12 @@ export class OccurrenceEnds {
         );
   }
 
-  /** Reports the end of one occurrence. `cutOff` says why a result is incomplete, if a lost process or node is the cause. */
-  ended(schedule: string, arrivalMs: number, outcome: Outcome, cutOff?: string): void {
+  /** Reports the end of one occurrence. `shortfall` says why its result is a miss, if it is one. */
+  ended(schedule: string, arrivalMs: number, outcome: Outcome, shortfall?: string): void {
     const id = occurrenceId(schedule, arrivalMs);
     const error = "error" in outcome ? outcome.error : undefined;
     if (codeOf(outcome) !== "MESH_CANCELLED") {
-      const miss = error === undefined ? cutOff : thrownMessage(error, 500);
+      const miss = error === undefined ? shortfall : thrownMessage(error, 500);
       const result = "result" in outcome ? countsOf(outcome) : undefined;
       this.#keepOutcome(schedule, { id, arrivalMs, ...defined({ result, miss }) });
       if (miss !== undefined) this.#ports.raise(`the occurrence ${id} has failed: ${miss}`);

@@ -1,7 +1,8 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import { wallNowMs } from "../../platform/clock.ts";
+import { wallNowMs, wallOffsetMs } from "../../platform/clock.ts";
 import { codeOf, type OpenOperations, type Outcome } from "../orchestrator/open-operations.ts";
+import type { OperationEntry, OperationResult } from "../orchestrator/operation-entry.ts";
 import { type AgendaRecord, keyOf, windowEndOf } from "./agenda-record.ts";
 import type { AgendaStore } from "./agenda-store.ts";
 import type { CatchUp } from "./catch-up.ts";
@@ -10,8 +11,8 @@ import type { OccurrenceTimes } from "./occurrences.ts";
 import { entriesOf } from "./record-entries.ts";
 import type { Waiting, WaitingLine } from "./waiting-line.ts";
 
-const CUT_OFF = "its process or node ended at about T";
-const NO_KNOWN_ACT = `${CUT_OFF}, and its window ended before any agent was known to have acted. Devices that had been told T may have`;
+const NO_KNOWN_ACT =
+  "its window ended while the mesh was down or frozen, before any agent was known to have acted. Devices that had been told T may have";
 
 /** Dependencies of {@link OccurrenceKeeping}. */
 export interface OccurrenceKeepingPorts {
@@ -22,6 +23,10 @@ export interface OccurrenceKeepingPorts {
   readonly catchUp: CatchUp;
   readonly ends: OccurrenceEnds;
   schedules(): { reconsider(name?: string): void };
+  /** Whether this node stops, and has given up the orchestrator's role. */
+  hasLeft(): boolean;
+  /** Whether the mesh has been frozen at any time since `sinceMs` of the mesh clock. */
+  wasFrozenSince(sinceMs: number): boolean;
   wake(): void;
   onNeverSent(waiting: Waiting, error: Error): void;
 }
@@ -47,9 +52,7 @@ export class OccurrenceKeeping {
   isSent(record: AgendaRecord): boolean {
     if (record.phase !== "begun" || record.isEnded) return record.isEnded === true;
     const entries = entriesOf(this.#ports.open, record);
-    return entries.length === 0
-      ? record.mayHaveActs === true
-      : entries.some(({ phase }) => phase !== "waiting");
+    return entries.length === 0 ? record.mayHaveActs === true : entries.some(isUnderWay);
   }
 
   /** Gives an occurrence another gap or window. An attempt that has been sent keeps its own window. */
@@ -73,29 +76,52 @@ export class OccurrenceKeeping {
 
   /** Stores that an occurrence has ended, and reports that once. */
   end({ request }: AgendaRecord, outcome: Outcome): void {
-    const { store, ends, schedules, wake } = this.#ports;
+    const { store, ends, schedules, hasLeft, wake } = this.#ports;
     const record = store.recordOf(request);
-    if (record?.schedule === undefined || record.isEnded) return;
+    // A node that has left cannot store the end, so its successor reports that.
+    if (record?.schedule === undefined || record.isEnded || hasLeft()) return;
     const isCancelled = codeOf(outcome) === "MESH_CANCELLED";
     store.put({ ...record, phase: isCancelled ? "cancelled" : "begun", isEnded: true });
     schedules().reconsider(record.schedule);
     wake();
-    const wasOver = this.#cutOff.get(keyOf(record));
-    const result =
-      this.#cutOff.delete(keyOf(record)) && "result" in outcome ? outcome.result : undefined;
-    if (result?.ready === 0 && wasOver) {
+    const result = "result" in outcome ? outcome.result : undefined;
+    if (result?.ready === 0 && this.#hadNoChance(record)) {
       const error = new MeshError("MESH_NOBODY_IN_TIME", `${request.id}: ${NO_KNOWN_ACT}`);
       ends.ended(record.schedule, request.dateMs, { error });
-      return;
-    }
-    const isCutOff =
-      result !== undefined &&
-      !result.quorum.achieved &&
-      (this.#isOver(record) || result.transit > 0);
-    const cutOff = isCutOff
-      ? `${CUT_OFF}, and only ${result.ready} of ${result.selected} agents are known to have acted`
-      : undefined;
-    ends.ended(record.schedule, request.dateMs, outcome, cutOff);
+    } else
+      ends.ended(
+        record.schedule,
+        request.dateMs,
+        outcome,
+        result && this.#shortfallOf(record, result),
+      );
+    this.#cutOff.delete(keyOf(record));
+  }
+
+  /** Whether a sent occurrence's window has passed in a downtime or a freeze. */
+  #hadNoChance(record: AgendaRecord): boolean {
+    const { thread, wasFrozenSince } = this.#ports;
+    const endMs = windowEndOf(record) - wallOffsetMs(thread.ports.clock);
+    return (
+      this.#cutOff.get(keyOf(record)) === true || (this.#isOver(record) && wasFrozenSince(endMs))
+    );
+  }
+
+  /** Why a result is a miss; undefined if it is none. Skipped agents catch up, and a refusal is the agent's own answer. */
+  #shortfallOf(
+    record: AgendaRecord,
+    { ready, selected, transit, quorum }: OperationResult,
+  ): string | undefined {
+    const known = `${ready} of ${selected} agents are known to have acted`;
+    if (
+      this.#cutOff.has(keyOf(record)) &&
+      !quorum.achieved &&
+      (this.#isOver(record) || transit > 0)
+    )
+      return `its process or node ended at about T, and only ${known}`;
+    // Named agents leave an operation with their node.
+    const isShort = ready === 0 || record.loads !== undefined;
+    return isShort && transit > 0 ? `it has ended, and only ${known}` : undefined;
   }
 
   /** Runs `cancel`, and leaves the record as it is if its operation ends meanwhile. */
@@ -144,4 +170,9 @@ export class OccurrenceKeeping {
       entry.controller.abort(reason);
     }
   }
+}
+
+/** An attempt that was withdrawn without a cancellation is about to wait again. */
+function isUnderWay({ phase, gathers }: OperationEntry): boolean {
+  return phase !== "waiting" && gathers.every(({ cancelled }) => cancelled === undefined);
 }

@@ -1,4 +1,5 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
+import type { MeshError } from "../../api/actor/errors.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { logFailure } from "../../platform/log-failure.ts";
@@ -22,6 +23,14 @@ import type { Notice, Waiting, WaitingLine } from "./waiting-line.ts";
 export const NEAR_MS = 60_000;
 /** Delay before the shared store is asked again, ms. */
 const AGAIN_MS = 100;
+/** The errors of a selection that may pass within an occurrence's window, and the delay before it is made again, ms. */
+const PASSING: readonly unknown[] = [
+  "MESH_SECTOR_SILENT",
+  "MESH_STORE",
+  "MESH_NODE_SILENT",
+  "MESH_STOPPED",
+];
+const SELECT_AGAIN_MS = 1_000;
 
 /** Dependencies of {@link RecordRunner}. */
 export interface RecordRunnerPorts {
@@ -55,7 +64,7 @@ export class RecordRunner {
     first: AgendaRecord,
     onProgress?: CallOptions["onProgress"],
   ): Promise<OperationResult> {
-    const { store, keeping } = this.#ports;
+    const { store, keeping, thread, later } = this.#ports;
     Object.assign(entry, { isRecorded: true, isStored: store.isStored(first) });
     for (let record = first; ; record = keeping.putBack(entry, this.#current(record))) {
       entry.phase = "waiting";
@@ -67,7 +76,12 @@ export class RecordRunner {
           return this.#loadAndSend({ entry, record }, hasWaited, onProgress);
         });
       } catch (error) {
-        if (!keeping.mayWaitAgain(entry, error)) throw error;
+        if (keeping.mayWaitAgain(entry, error)) continue;
+        if (!mayPass(entry, record, error)) throw error;
+        const text = "could not select the agents of an occurrence yet";
+        logFailure(thread.ports.log, "warn", text, { operation: record.request.id })(error);
+        await pauseOn(later, SELECT_AGAIN_MS);
+        entry.controller.signal.throwIfAborted();
       }
     }
   }
@@ -141,8 +155,7 @@ export class RecordRunner {
   /** Without its record in the shared store, the next orchestrator would run the occurrence a second time. */
   async #storeAsBegun(record: AgendaRecord, signal: AbortSignal): Promise<void> {
     const { store, inherited, later, thread } = this.#ports;
-    const mayHaveActs = inherited.mustNoteActs(record) || undefined;
-    store.put({ ...record, phase: "begun", mayHaveActs });
+    store.put(inherited.withPossibleActs({ ...record, phase: "begun" }));
     for (; ; await pauseOn(later, AGAIN_MS)) {
       signal.throwIfAborted();
       try {
@@ -185,4 +198,14 @@ export class RecordRunner {
       ...defined({ isBehind: catchesUp ? catchUp.behindOf(record) : undefined }),
     };
   }
+}
+
+/** Whether an occurrence has failed before it was sent, for a reason that may pass. It has no caller who could repeat it. */
+function mayPass(
+  { gathers, controller }: OperationEntry,
+  { schedule }: AgendaRecord,
+  error: unknown,
+): boolean {
+  const isUnsent = schedule !== undefined && gathers.length === 0 && !controller.signal.aborted;
+  return isUnsent && PASSING.includes((error as MeshError | undefined)?.code);
 }

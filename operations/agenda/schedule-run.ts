@@ -118,11 +118,11 @@ export class ScheduleRun {
     const upcoming = this.#upcoming;
     const misses = { dates: [] as number[], count: 0, isCutShort: false };
     for (let dateMs = upcoming.at(0); dateMs !== undefined; dateMs = upcoming.at(0)) {
-      if (this.#dueMsOf(dateMs) > this.#nowMs) break;
+      // An occurrence that was sent before a freeze may still be recalled.
+      if (isHeld || this.#dueMsOf(dateMs) > this.#nowMs) break;
       const record = this.#recordAt(dateMs);
-      const isSent = record?.phase === "begun" && keeping.isSent(record);
-      const isOver = isSent || record?.phase === "cancelled";
-      if (isHeld && !isSent) break;
+      const isOver =
+        record !== undefined && (record.phase === "cancelled" || keeping.isSent(record));
       if (!isOver && dateMs + this.#timesOf(dateMs, 1).windowMs > this.#nowMs) break;
       if (record?.phase !== "cancelled") this.#previousMs = dateMs;
       this.#afterMs = dateMs;
@@ -172,7 +172,7 @@ export class ScheduleRun {
       } else keeping.setTimes(known, times);
       issued++;
       if (dueMs - OVERLAP_MS > nowMs) return Math.min(againMs, dueMs - OVERLAP_MS);
-      if (isHeld && dueMs <= nowMs) break;
+      if (isHeld && dueMs <= nowMs && known?.isEnded !== true) break;
     }
     return againMs;
   }

@@ -73,12 +73,12 @@ export class PendingActs {
     const { view } = this.#thread;
     const cell = this.#cells.cellOf(agent);
     if (cell !== undefined) return cell.behavior.act !== undefined;
+    // Every named agent has one, also if a crash has emptied its row since it was READY.
+    if (isNamedRow(view.topology, agent)) return true;
     const { flags, state } = view.registry;
     // Another node reports an agent as offline before it has started there.
     const isArriving = state[agent] === OFFLINE && view.placement[agent] === 0;
-    const isUnknown =
-      (state[agent] === NOT_STARTED || isArriving) && !isNamedRow(view.topology, agent);
-    return isUnknown || (flags[agent] & FLAG_ACTS) !== 0;
+    return state[agent] === NOT_STARTED || isArriving || (flags[agent] & FLAG_ACTS) !== 0;
   }
 
   /** What the agent's open turn gave to `ctx.remote.actedAt`, ms: NaN for no report, undefined without a call. */

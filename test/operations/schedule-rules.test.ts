@@ -147,6 +147,14 @@ describe("named agents", () => {
     ["a crash with downtime", (mesh) => mesh.crash({ downMs: HOUR })],
     ["a new tree", (mesh) => mesh.redeploy({ tree: treeOf(3) })],
     [
+      "a freeze and a crash",
+      (mesh) =>
+        mesh
+          .freeze()
+          .then(() => mesh.advance(HOUR))
+          .then(() => mesh.crash()),
+    ],
+    [
       "a freeze",
       (mesh) =>
         mesh
@@ -186,6 +194,22 @@ describe("named agents", () => {
     expect(await Promise.all(calls)).toMatchObject([{ ready: 3 }]);
     expect(await counts()).toEqual([12, 12, 12]);
   });
+
+  test.each(["site:*", "pump"])(
+    "or fixed ones miss %s if a freeze from just before T outlasts the window",
+    async (select) => {
+      const { mesh, ends } = await sites(select);
+      await mesh.advance(START + 3 * HOUR - 1000 - mesh.nowMs);
+      await mesh.freeze();
+      await mesh.advance(DAY + HOUR);
+      await mesh.thaw();
+      await mesh.advance(MINUTE);
+      expect(ends.map(({ error, result }) => error?.code ?? result.status)).toEqual([
+        "MESH_NOBODY_IN_TIME",
+        "SUCCESS",
+      ]);
+    },
+  );
 
   test("that do not fit in maxActive make the occurrence a miss", async () => {
     const { mesh, ends } = await sites("site:*", { maxActive: 8 });
