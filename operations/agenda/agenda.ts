@@ -128,8 +128,8 @@ export class Agenda {
     this.#surveys = new SelectionSurveys(ports);
     const sender = new RecordSender(orchestrator, clock);
     const line = new WaitingLine(clock, this.#surveys);
-    const catchUp = new CatchUp({ ...base, sender });
     const ends = new OccurrenceEnds({ ...base, clock });
+    const catchUp = new CatchUp({ ...base, sender, onNoAct: (record) => ends.noAct(record) });
     const withdrawals = new DeviceWithdrawals(base);
     const occurrences = new Occurrences({ ...base, withdrawals });
     const parts = {
@@ -444,16 +444,14 @@ export class Agenda {
     this.#reviewOccurrences();
     if (this.#wasHeld || wallOffsetMs(thread.ports.clock) !== this.#offsetMs) this.wake();
     this.sendMissed();
-    if (this.nodes !== undefined)
-      this.#catchUp
-        .sendDueOnAllNodes(() => this.#isHeld())
-        .catch(
-          logFailure(
-            thread.ports.log,
-            "warn",
-            "could not list the agents that have yet to catch up",
-          ),
-        );
+    const isHeld = (): boolean => this.#isHeld() || this.#schedules.isSettling;
+    const failed = logFailure(
+      thread.ports.log,
+      "warn",
+      "could not list the agents that have yet to catch up",
+    );
+    if (this.nodes !== undefined) this.#catchUp.sendDueOnAllNodes(isHeld).catch(failed);
+    if (!isHeld()) this.#catchUp.loadMissing(isHeld).catch(failed);
   }
 
   /** A stop ends operations that the next start resumes. */

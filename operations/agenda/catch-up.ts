@@ -21,6 +21,9 @@ const CLOSE_MS = 100;
 const MIN_PAUSE_MS = 1_000;
 const MAX_PAUSE_MS = 30_000;
 
+/** The interval at which missing named agents are loaded, because only an active one can catch up, ms. */
+const LOAD_AGAIN_MS = 10_000;
+
 const TOO_MANY =
   "too many devices have missed an operation to store their names, so a restart would end their catching up; raise maxPayloadBytes";
 
@@ -33,6 +36,8 @@ export interface CatchUpPorts {
   readonly open: OpenOperations;
   readonly store: AgendaStore;
   readonly sender: RecordSender;
+  /** Called when an occurrence's window has ended, and all its agents are still missing. */
+  onNoAct(record: AgendaRecord): void;
   /** Has {@link CatchUp.review} and {@link CatchUp.sendDue} called. */
   wake(): void;
 }
@@ -53,6 +58,8 @@ interface Missed {
   pauseMs: number;
   /** No pass begins before this date, ms since the epoch. */
   nextMs: number;
+  /** When its missing named agents are loaded next, ms of the mesh clock. */
+  loadMs?: number;
 }
 
 /** Sends an operation with `catchUp` to the agents that it has skipped, when they are available and its window is still open. */
@@ -225,6 +232,8 @@ export class CatchUp {
         "an operation's window has ended before all its agents have caught up",
       );
     }
+    if (record.schedule !== undefined && agents.size > 0 && agents.size >= missed.selected)
+      this.#ports.onNoAct(record);
     this.#store({ ...missed, agents: new MissingSet() });
     this.drop(record);
   }
@@ -290,6 +299,25 @@ export class CatchUp {
       if (!isHeld()) this.sendDue(false);
     } finally {
       this.#isListing = false;
+    }
+  }
+
+  /** Loads the named agents that have missed an occurrence, and sends to those that are back. Call it about once a second. */
+  async loadMissing(isHeld: () => boolean): Promise<void> {
+    const { thread, selector, sender } = this.#ports;
+    const { clock } = thread.ports;
+    for (const missed of this.#ordered) {
+      const { record, agents, listed, loadMs = 0 } = missed;
+      if (!record.loads || !listed || agents.names.size === 0 || loadMs > clock.nowMs()) continue;
+      missed.loadMs = Number.POSITIVE_INFINITY;
+      try {
+        const names = selector.storedIn([...agents.names]);
+        await sender.named?.whileLoaded(names, listed.entry.controller.signal, () =>
+          this.sendDueOnAllNodes(isHeld),
+        );
+      } finally {
+        missed.loadMs = clock.nowMs() + LOAD_AGAIN_MS;
+      }
     }
   }
 

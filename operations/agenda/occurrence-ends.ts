@@ -7,7 +7,7 @@ import type { ScheduleOutcome } from "../../api/mesh/open-operations-api.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { codeOf, type Outcome } from "../orchestrator/open-operations.ts";
 import { fromPlain, toPlain } from "../orchestrator/plain-result.ts";
-import type { StoredEnd } from "./agenda-record.ts";
+import type { AgendaRecord, StoredEnd } from "./agenda-record.ts";
 import type { AgendaStore } from "./agenda-store.ts";
 import { occurrenceId } from "./occurrences.ts";
 
@@ -93,11 +93,17 @@ export class OccurrenceEnds {
     this.#emit(schedule, events);
   }
 
+  /** Reports that no agent has caught up on an occurrence that had skipped them all. Its event has come already. */
+  noAct({ schedule, request: { id, dateMs } }: AgendaRecord): void {
+    const miss = "all its agents were skipped, and none became available within its window";
+    this.#keepOutcome(schedule as string, { id, arrivalMs: dateMs, miss });
+    this.#ports.raise(`the occurrence ${id} has failed: ${miss}`);
+  }
+
   #keepOutcome(schedule: string, outcome: ScheduleOutcome): void {
     const { store } = this.#ports;
     const mark = store.markOf(schedule);
-    if (mark !== undefined && (mark.outcome?.arrivalMs ?? 0) <= outcome.arrivalMs)
-      store.put({ ...mark, outcome });
+    if (mark !== undefined && replaces(outcome, mark.outcome)) store.put({ ...mark, outcome });
   }
 
   #emit(schedule: string, events: readonly EndEvent[]): void {
@@ -130,6 +136,16 @@ export class OccurrenceEnds {
     }
     return true;
   }
+}
+
+/** The later outcome counts, except that a result without any act does not hide a miss. */
+function replaces(outcome: ScheduleOutcome, stored: ScheduleOutcome | undefined): boolean {
+  if (stored === undefined) return true;
+  const isUndecided = ({ miss, result }: ScheduleOutcome): boolean => !miss && result?.ready === 0;
+  if (stored.miss !== undefined && isUndecided(outcome)) return false;
+  return (
+    stored.arrivalMs <= outcome.arrivalMs || (outcome.miss !== undefined && isUndecided(stored))
+  );
 }
 
 function countsOf({ result }: Extract<Outcome, { result: unknown }>): ScheduleOutcome["result"] {

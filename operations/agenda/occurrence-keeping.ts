@@ -6,6 +6,7 @@ import type { OperationEntry, OperationResult } from "../orchestrator/operation-
 import { type AgendaRecord, keyOf, windowEndOf } from "./agenda-record.ts";
 import type { AgendaStore } from "./agenda-store.ts";
 import type { CatchUp } from "./catch-up.ts";
+import type { DeviceWithdrawals } from "./device-withdrawals.ts";
 import type { OccurrenceEnds } from "./occurrence-ends.ts";
 import type { OccurrenceTimes } from "./occurrences.ts";
 import { entriesOf } from "./record-entries.ts";
@@ -22,6 +23,7 @@ export interface OccurrenceKeepingPorts {
   readonly line: WaitingLine;
   readonly catchUp: CatchUp;
   readonly ends: OccurrenceEnds;
+  readonly withdrawals: DeviceWithdrawals;
   schedules(): { reconsider(name?: string): void };
   /** Whether this node stops, and has given up the orchestrator's role. */
   hasLeft(): boolean;
@@ -76,12 +78,14 @@ export class OccurrenceKeeping {
 
   /** Stores that an occurrence has ended, and reports that once. */
   end({ request }: AgendaRecord, outcome: Outcome): void {
-    const { store, ends, schedules, hasLeft, wake } = this.#ports;
+    const { store, ends, withdrawals, schedules, hasLeft, wake } = this.#ports;
     const record = store.recordOf(request);
     // A node that has left cannot store the end, so its successor reports that.
     if (record?.schedule === undefined || record.isEnded || hasLeft()) return;
     const isCancelled = codeOf(outcome) === "MESH_CANCELLED";
     store.put({ ...record, phase: isCancelled ? "cancelled" : "begun", isEnded: true });
+    // Its sectors tell the devices too, but a restart ends that.
+    if (isCancelled) withdrawals.add(record, undefined);
     schedules().reconsider(record.schedule);
     wake();
     const result = "result" in outcome ? outcome.result : undefined;

@@ -73,13 +73,20 @@ export class Occurrences {
     this.#ports = ports;
   }
 
-  /** Throws InvalidOptionError if a schedule's selection is unknown, or its fixed payload cannot be sent. */
+  /** Throws InvalidOptionError if a schedule's selection is unknown or cannot act ahead, or its fixed payload cannot be sent. */
   check(schedule: CheckedSchedule): void {
     const { name, call, payload } = schedule;
     this.#ports.selector.checkSpelling(
       call.options.select,
       call.operation.requiresCapabilities ?? [],
     );
+    const { aheadMs = 0 } = call.operation;
+    if (aheadMs > 0 && this.#ports.selector.storedIn(call.options.select).length > 0)
+      throw new InvalidOptionError(
+        `schedules.${name}.aheadMs`,
+        aheadMs,
+        "no value, because only fixed agents can act ahead",
+      );
     if (typeof payload === "function") return;
     try {
       this.#recordOf(schedule, { dateMs: 0, gapMs: undefined, windowMs: 0 }, payload);

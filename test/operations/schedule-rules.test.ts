@@ -84,6 +84,16 @@ describe("a device that was told 00:06", () => {
     }
   });
 
+  test("hears of a cancellation when it returns after a restart", async () => {
+    const { mesh, device, doses, until } = await pool();
+    device.cut();
+    await mesh.operations.cancel("dose@2030-01-01T00:06:00.000Z");
+    await mesh.crash();
+    device.restore();
+    await until(10);
+    expect(doses).toEqual(["1: 500"]);
+  });
+
   test("hears of the withdrawal when it returns, also after a further restart", async () => {
     const { mesh, schedules, device, doses, until } = await pool();
     device.cut();
@@ -211,6 +221,25 @@ describe("named agents", () => {
     },
   );
 
+  test("catch up although they have become idle", async () => {
+    const { mesh, counts } = await sites("site:*");
+    await mesh.route.avoid("site:b");
+    await mesh.advance(4 * HOUR);
+    await mesh.route.allow("site:b");
+    await mesh.advance(15_000);
+    expect(mesh.operations.list()).toMatchObject([{ state: "waiting" }]);
+    expect(await counts()).toEqual([11, 11, 11]);
+  });
+
+  test("cannot act ahead, which refuses the start", async () => {
+    const schedules = {
+      defrost: { cron: "0 3 * * *", select: "site:*", payload: ["site", "defrost"], aheadMs: 100 },
+    };
+    await expect(plant(schedules, { kinds: { site } })).rejects.toThrow(
+      "schedules.defrost.aheadMs",
+    );
+  });
+
   test("that do not fit in maxActive make the occurrence a miss", async () => {
     const { mesh, ends } = await sites("site:*", { maxActive: 8 });
     for (let n = 0; n < 100; n++) await mesh.get("site", `s${n}`).defrost();
@@ -281,6 +310,21 @@ describe("misses", () => {
       Array.from({ length: 100 }, (_, i) => START + downMs - (99 - i) * gapMs),
     );
     expect(incidents()).toEqual([expect.stringContaining(text)]);
+  });
+
+  test("include an occurrence whose agents stay skipped for its whole window", async () => {
+    const { mesh, listen, incidents } = await plant({
+      dose: { cron: "0 * * * *", payload: "dose" },
+    });
+    const ends = listen();
+    await mesh.route.avoid("line");
+    await mesh.advance(2.5 * HOUR);
+    expect(ends).toMatchObject([{ result: { skipped: 2 } }, { result: { skipped: 2 } }]);
+    expect(incidents()).toEqual([expect.stringContaining("dose@2030-01-01T01:00")]);
+    expect(mesh.operations.schedules()[0].last.miss).toContain("skipped");
+    await mesh.route.allow("line");
+    await mesh.advance(HOUR);
+    expect([incidents().length, mesh.operations.schedules()[0].last.miss]).toEqual([1, undefined]);
   });
 
   test("are the schedule's last outcome, through a restart and until the next result", async () => {
