@@ -96,17 +96,20 @@ test.each([
   ["12:00:00", "0 6 * * *", "02T06:00"],
   ["12:00:00", "30 5 * * *", "02T05:30"],
   ["12:00:00", "30 6 * * *", "02T06:30"],
-])("a schedule that 0.11.0 has run does not repeat at %s with %s", async (time, cron, next) => {
-  const options = releaseOf(copyOfData("schedule-marks-1"), cron);
-  const expected = [["dose"], [], [`dose@2099-01-${next}:00.000Z`], 0];
-  expect(await runAt(time, options, AFTER_THE_START)).toEqual(expected);
-});
+])(
+  "a schedule whose mark of the first format has run does not repeat at %s with %s",
+  async (time, cron, next) => {
+    const options = releaseOf(copyOfData("schedule-marks-1"), cron);
+    const expected = [["dose"], [], [`dose@2099-01-${next}:00.000Z`], 0];
+    expect(await runAt(time, options, AFTER_THE_START)).toEqual(expected);
+  },
+);
 
 test.each([
   ["0 6 * * *", "06:00"],
   ["30 6 * * *", "06:30"],
 ])(
-  "an occurrence that is overdue at the upgrade from 0.11.0 runs once with %s",
+  "an occurrence that is overdue in a mark of the first format runs once with %s",
   async (cron, time) => {
     const options = releaseOf(copyOfData("schedule-marks-1"), cron);
     expect(await runAt("07:00:00", options, AFTER_THE_START, undefined, "02")).toEqual([
