@@ -57,7 +57,7 @@ test("a schedule counts its missed quorums, but not what was cancelled", async (
     'mesh_schedule_quorums_missed_total{schedule="dim"} 0',
     'mesh_schedule_quorums_missed_total{schedule="broken"} 2',
     'mesh_schedule_failing{schedule="dim"} 0',
-    'mesh_schedule_failing{schedule="broken"} 0',
+    'mesh_schedule_failing{schedule="broken"} 1',
   ]);
 });
 

@@ -141,17 +141,15 @@ describe("redeploy with a tree", () => {
     expect(await read()).toEqual([]);
   });
 
-  test("is refused while an operation that has begun waits", async () => {
+  test("lets an operation that has begun, and has no acts, wait again", async () => {
     const { mesh } = await plant();
     const tree = treeOf({ meter: 3 });
     // One that may ask people begins at its call.
     const options = { strategy: "priority-first", peopleTimeoutMs: MINUTE };
     mesh.cascade({ id: "shed", payload: "shed", at: "in 1h" }, options).catch(() => {});
     await mesh.advance(1000);
-    await expect(mesh.redeploy({ tree })).rejects.toThrow("an operation is unfinished");
-    await mesh.redeploy();
-    await mesh.operations.cancel("shed");
     await mesh.redeploy({ tree });
+    expect(mesh.operations.list()).toMatchObject([{ id: "shed", state: "waiting" }]);
     expect(mesh.select("meter")).toHaveLength(6);
   });
 
