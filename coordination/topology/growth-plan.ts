@@ -13,6 +13,8 @@ import { agentsOfCluster, isNamedRow, type Topology } from "./topology.ts";
 export interface PlacesView {
   readonly topology: Topology;
   isVacant(agent: number): boolean;
+  /** Whether an operation still addresses this slot, which therefore gets no new agent. */
+  isAddressed?(agent: number): boolean;
   /** Any measure of a sector's load, used only for comparison; higher means more loaded. */
   loadOf(sector: number): number;
 }
@@ -175,7 +177,11 @@ function occupiedIn(view: PlacesView, cluster: number): number {
 function vacantOf(view: PlacesView, cluster: number, { from, to }: IndexRange): readonly number[] {
   return agentsOfCluster(view.topology, cluster).filter(
     (agent) =>
-      agent >= from && agent < to && view.isVacant(agent) && !isNamedRow(view.topology, agent),
+      agent >= from &&
+      agent < to &&
+      view.isVacant(agent) &&
+      !isNamedRow(view.topology, agent) &&
+      view.isAddressed?.(agent) !== true,
   );
 }
 

@@ -54,6 +54,7 @@ export class AttemptRunner {
   /** Sends an attempt, and resolves when it has ended. */
   readonly run = (attempt: Attempt): Promise<Ended> => {
     const ended = this.#send(withoutAgentsBehind(attempt));
+    this.#ports.gathers.addressed.during([attempt.agents, attempt.shut], ended);
     return attempt.settings.entry?.track(ended) ?? ended;
   };
 

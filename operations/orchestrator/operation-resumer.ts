@@ -60,7 +60,7 @@ export class OperationResumer {
     journaled: UnfinishedOperation,
     prepared: Promise<UnfinishedOperation | undefined>,
   ): Promise<OperationResult> {
-    const { open, journal } = this.#ports;
+    const { open, journal, gathers } = this.#ports;
     const { plan, messageId, kind, arrivalMs, agents, earlier } = journaled;
     const id = operationIdOf({ ...plan, messageId });
     const recovering = OperationEntry.resumed(id, { ...plan, kind }, "recovering");
@@ -72,7 +72,7 @@ export class OperationResumer {
       selected: agents.length + countEarlier(earlier),
       acted: earlier?.ready ?? 0,
     };
-    return open.run(recovering, undefined, async (entry) => {
+    const result = open.run(recovering, undefined, async (entry) => {
       const { signal } = entry.controller;
       const found = await Promise.race([prepared, once(signal, "abort").then(() => undefined)]);
       if (found === undefined || signal.aborted) journal?.forget(journaled.operation);
@@ -88,6 +88,7 @@ export class OperationResumer {
       this.#warnIfIncomplete(ended.outcome);
       return this.#runRemainingPhases(attempt, attempt.next, found.operation, [ended]);
     });
+    return gathers.addressed.during([agents], result);
   }
 
   #warnIfIncomplete({ operationId: operation, selected, transit, skipped }: GatherResult): void {

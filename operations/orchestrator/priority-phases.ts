@@ -105,7 +105,8 @@ export async function runPhases(
   }
 
   try {
-    return await cascadeByClass(whole, registry, runPhase, resumed?.from, resumed?.ended);
+    const phases = cascadeByClass(whole, registry, runPhase, resumed?.from, resumed?.ended);
+    return await gathers.addressed.during([whole.agents, whole.shut], phases);
   } catch (error) {
     // If the mesh has stopped, the rest resumes at its next start.
     if (error instanceof MeshStoppedError) last = undefined;

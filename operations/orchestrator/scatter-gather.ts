@@ -19,6 +19,7 @@ import {
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import { wallOffsetMs } from "../../platform/clock.ts";
 import { PendingActs } from "../sector/pending-acts.ts";
+import { AddressedRows } from "./addressed-rows.ts";
 import { AgentValues } from "./agent-values.ts";
 import { Gather, type GatherEnd, type GatherPlan, type SectorShare } from "./gather.ts";
 import type {
@@ -59,6 +60,7 @@ export class ScatterGather {
   readonly #thread: ThreadContext;
   readonly #frames: SectorFrames;
   readonly unreported: UnreportedProgress;
+  readonly addressed: AddressedRows;
   readonly #gathers = new Map<number, { gather: Gather; listener: GatherListener }>();
   /** Finished cascade phases whose next phase has not begun, by the number of their first attempt. */
   readonly #before = new Map<number, { gather: Gather; about: GatherAbout }>();
@@ -81,6 +83,9 @@ export class ScatterGather {
     this.#frames = new SectorFrames({ thread, outbox, relay, isRunning });
     const pendingActs = new PendingActs(thread, cells);
     this.unreported = new UnreportedProgress({ thread, relay, pendingActs });
+    this.addressed = new AddressedRows(thread.view.topology.agentsPerSector, () =>
+      this.#gathers.values().map(({ gather }) => gather),
+    );
   }
 
   /** Reports all later operations to `watcher`. */

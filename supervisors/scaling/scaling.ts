@@ -56,6 +56,11 @@ const PHASES = {
 export interface ScalingPorts {
   readonly thread: ThreadContext;
   readonly population: Population;
+  /** Keeps what belongs to a removed agent from the next one in its slot. */
+  readonly vacatedPlaces: {
+    forget(rows: readonly number[]): Promise<void>;
+    isAddressed(row: number): boolean;
+  };
   readonly requests: ControlSender;
   readonly later: Scheduler;
   /** Throws while the mesh is frozen. */
@@ -203,6 +208,7 @@ export class Scaling implements Scale {
       const { quiet, busy } = await drain({ ...this.#ports, wait, tell }, agents, drainMs);
       const gone = await this.#sendCommand("leave", quiet, tell);
       population.closed(gone);
+      await this.#ports.vacatedPlaces.forget(gone);
       const left = [...busy, ...quiet.filter((agent) => !population.isVacant(agent))];
       population.keepOutside(left, false);
       const { queueDepth } = thread.view.registry;
@@ -318,11 +324,12 @@ export class Scaling implements Scale {
   }
 
   get #places(): PlacesView {
-    const { population, thread } = this.#ports;
+    const { population, thread, vacatedPlaces } = this.#ports;
     const { topology, sectors } = thread.view;
     return {
       topology,
       isVacant: (agent) => population.isVacant(agent),
+      isAddressed: (agent) => vacatedPlaces.isAddressed(agent),
       loadOf: (sector) => sectors.meanImpedance[sector],
     };
   }
