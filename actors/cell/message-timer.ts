@@ -24,7 +24,7 @@ export interface TimerOwner {
   send(timer: MessageTimer): void;
 }
 
-/** One timer of `once` or `every`. It is its own target in the wheel, so that a firing looks nothing up. */
+/** One timer of `once`, `every` or `idle`. It is its own target in the wheel, so that a firing looks nothing up. */
 export class MessageTimer implements TimerTarget {
   id: TimerId = NO_TIMER;
   /** The sequence number of its latest message; NaN before the first. */
@@ -33,6 +33,8 @@ export class MessageTimer implements TimerTarget {
   isWaiting = false;
   /** On the mesh clock, ms. */
   dueMs: number = Number.NaN;
+  /** `dueMs` was set during the current freeze, so the thaw does not postpone it. */
+  isSetInFreeze = false;
   readonly timers: TimerOwner;
   /** Its agent's row. */
   readonly agent: number;
@@ -40,8 +42,8 @@ export class MessageTimer implements TimerTarget {
   readonly message: unknown;
   /** 0 for a one-shot timer. */
   readonly periodMs: number;
-  /** The turn that started it; NaN when none did. */
-  readonly turn: number;
+  /** The turn that started it; NaN when none did, or when code outside that turn has moved it. */
+  turn: number;
   /** `init` or `restore` has started it. */
   readonly isOfHook: boolean;
   /** Its agent's next timer: see `timer-set.ts`. */
@@ -63,9 +65,13 @@ export class MessageTimer implements TimerTarget {
     this.isOfHook = isOfHook;
   }
 
+  get hasFired(): boolean {
+    return !Number.isNaN(this.sequence);
+  }
+
   /** Whether it is a one-shot timer that has delivered its message. */
   get isSpent(): boolean {
-    return this.periodMs === 0 && !this.isWaiting && !Number.isNaN(this.sequence);
+    return this.periodMs === 0 && !this.isWaiting && this.hasFired;
   }
 
   /** Whether it is of the same type as `other`, and has an equal message. */
@@ -79,6 +85,12 @@ export class MessageTimer implements TimerTarget {
   schedule(dueMs: number): void {
     this.dueMs = dueMs;
     this.id = this.timers.wheel.schedule(wakeupMs(dueMs, this.periodMs), this, 0);
+  }
+
+  /** Follows the wheel, which a freeze of `pausedMs` has postponed. A periodic timer returns to its earlier beat. */
+  onThaw(pausedMs: number): void {
+    if (this.periodMs === 0 && !this.isSetInFreeze) this.dueMs += pausedMs;
+    this.isSetInFreeze = false;
   }
 
   /** Counts whole periods from the due time, so that the timer does not drift and missed periods are skipped. */

@@ -4,17 +4,23 @@
  */
 import type { AgentCell } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
+import type { IdleTimer } from "../cell/idle-timer.ts";
 import { endStartTells } from "./start-tells.ts";
 
-/** A point in an agent's life: the number of its latest timer, and the latest sequence number of its thread. */
+/** A point in an agent's life: the number of its latest timer, its idle timer, and the latest sequence number of its thread. */
 export interface StartMark {
   readonly timer: number;
+  readonly idle: IdleTimer | undefined;
   readonly sequence: number;
 }
 
 /** Call before the hook runs. */
 export function markStarts({ ownTimers, host }: AgentCell): StartMark {
-  return { timer: ownTimers?.last ?? 0, sequence: host.thread.sequence };
+  return {
+    timer: ownTimers?.last ?? 0,
+    idle: ownTimers?.idleTimer,
+    sequence: host.thread.sequence,
+  };
 }
 
 /**
@@ -46,7 +52,7 @@ export function replaceEarlierStarts(
 /** Ends the timers and children that a hook has started since `mark`, because its state is not used. */
 export function undoStarts(cells: CellTable, cell: AgentCell, mark: StartMark): void {
   endStartTells(cell);
-  cell.ownTimers?.endAfter(mark.timer);
+  cell.ownTimers?.endAfter(mark.timer, mark.idle);
   stopHookChildren(cells, cell, mark, markStarts(cell));
 }
 

@@ -265,6 +265,7 @@ function contextOf(order: TurnOrder): ActorContext {
     timers: {
       once: missing("timers.once"),
       every: missing("timers.every"),
+      idle: missing("timers.idle"),
       sleep: (delayMs: number) => new Promise((resolve) => setTimeout(resolve, delayMs)),
     },
     tell(to: number | string, message: unknown, given?: TellOptions) {
