@@ -330,6 +330,8 @@ export interface FlushHooks {
   addFrame(memory: FrameMemory, word: number): void;
   /** The same for a header, whose `length` bytes of payload are at word `at` of `from`. */
   addPrepared(header: Header, from: Int32Array, at: number, length: number): void;
+  /** Journals the record of a row's member with the open cycle, and deletes any state of that row. */
+  addRecord(row: number, record: Uint8Array): void;
   /** See `actors/rehearsal/rehearsal.ts`. Returns the function that undoes the scene. */
   beginRehearsal(): () => void;
 }

@@ -34,7 +34,7 @@ export interface WatchResource {
   readonly kind: "watch";
   readonly watcher: number;
   readonly watched: number;
-  /** The tag of a watched child that has ended, if another child has its row by now. */
+  /** The tag of a watched child that has ended, if another child has its row by now. Or the stamp of a removed member. */
   readonly endedTag?: number;
 }
 

@@ -13,7 +13,7 @@
  * `priority` holds the priority in bits 0–1 and, in an ANSWER or ACK, the trinary state + 1 in bits 2–3. Times are ms
  * of the mesh clock; a deadline of 0 means never. `payload` is the number of bytes after the header or, with flag
  * REFERENCE, the position in the source thread's payload store. `release` carries an inline number when flag NUMBER is
- * set, and otherwise a child's stamp, a caller's tier or an event's sector. HEARTBEAT and ACK frames have their own layout from offset 16 on.
+ * set, and otherwise a child's or member's stamp, a caller's tier or an event's sector. HEARTBEAT and ACK frames have their own layout from offset 16 on.
  */
 
 export const FRAME_BYTES = 64;

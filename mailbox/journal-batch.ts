@@ -24,10 +24,10 @@ export const SEGMENT_BYTES = 64;
 const BATCH_MAGIC = 0x424a334d;
 const SEGMENT_MAGIC = 0x534a334d;
 /**
- * All versions have the same layout. Version 2 may have a table of refs, version 3 also events and operations' records, and
- * version 4 also a backlog of events with their sectors, and their dead letters.
+ * All versions have the same layout. Version 2 may have a table of refs, version 3 also events and operations' records,
+ * version 4 also a backlog of events with their sectors, and their dead letters, and version 5 also the records of members.
  */
-const VERSION = 4;
+const VERSION = 5;
 
 const MAGIC = 0;
 const LENGTH = 1;

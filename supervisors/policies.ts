@@ -11,7 +11,6 @@ import type { Tree } from "../api/mesh/tree.ts";
 import { ArgumentError } from "../coordination/primitives/check.ts";
 import {
   addressOf,
-  clusterAddress,
   indexOfAddress,
   numericAddressOf,
   sectorAddress,
@@ -25,6 +24,7 @@ import {
   sectorOf,
   type Topology,
 } from "../coordination/topology/topology.ts";
+import { isLiveCluster } from "../coordination/topology/tree.ts";
 import { completeSupervision, RESTART_TYPES } from "./restart.ts";
 
 /** The options of supervision that the mesh and its regions share. */
@@ -47,7 +47,7 @@ export function policyOf(plan: Policies, topology: Topology, index: number): Sup
   const { regions } = plan;
   const [cluster, sector] = [clusterOf(topology, index), sectorOf(topology, index)];
   return (
-    (cluster < 0 ? undefined : regions?.get(clusterAddress(topology, cluster))) ??
+    (cluster < 0 ? undefined : regions?.get(regionOf(topology, leadOf(topology, cluster)))) ??
     (sector < 0 ? undefined : regions?.get(sectorAddress(sector))) ?? {
       ...plan.supervision,
       restart: plan.restart,
@@ -55,14 +55,20 @@ export function policyOf(plan: Policies, topology: Topology, index: number): Sup
   );
 }
 
+/** The address under which a region's policy is kept. The name of a member's cluster changes. */
+function regionOf(topology: Topology, index: number): string {
+  const isLive = isLiveCluster(topology.tree, clusterOf(topology, index));
+  return isLive ? numericAddressOf(topology, index) : addressOf(topology, index);
+}
+
 /** What each group of a tree says of its policy. Throws as {@link completeRegions} does. */
 export function groupPolicies(
   tree: Tree | undefined,
   ofMesh: SupervisionPolicy,
 ): readonly RegionSupervisionOptions[] {
-  const known = ["agents", "clusters", ...Object.keys(ofMesh)];
+  const known = ["agents", "clusters", "max", ...Object.keys(ofMesh)];
   return Object.entries(tree ?? {}).map(([name, group]) => {
-    const { agents, clusters, ...options } = knownOptions(`tree.${name}`, group, known);
+    const { agents, clusters, max, ...options } = knownOptions(`tree.${name}`, group, known);
     narrow(ofMesh, options, `tree.${name}`);
     return options;
   });
@@ -84,10 +90,7 @@ export function completeRegions(
   const policies = new Map<string, SupervisionPolicy>();
   const plan = { supervision: ofMesh, restart: ofMesh.restart, regions: policies };
   const apply = (index: number, options: RegionSupervisionOptions, path: string): void => {
-    policies.set(
-      addressOf(topology, index),
-      narrow(policyOf(plan, topology, index), options, path),
-    );
+    policies.set(regionOf(topology, index), narrow(policyOf(plan, topology, index), options, path));
   };
   const applyRegions = (kind: NodeKind): void => {
     for (const [address, options] of Object.entries(given)) {

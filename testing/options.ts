@@ -152,9 +152,9 @@ export function withOtherTree(options: MeshOptions, { tree, treeChanges }: NextT
 function withStandIns(tree: Tree): Tree {
   const groups = readTree(tree).map(({ name, roles }) => {
     const agents = Object.fromEntries(
-      roles.map(({ name: role, count, ...options }) => [
+      roles.map(({ name: role, count, isLive, ...options }) => [
         role,
-        options.keys ? options : { count, ...options },
+        options.keys ? options : { [isLive ? "max" : "count"]: count, ...options },
       ]),
     );
     return [name, { ...tree[name], agents }];

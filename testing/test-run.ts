@@ -77,7 +77,6 @@ export class TestRun {
   readonly #emptyDisk: () => JournalDisk;
   #code: Code;
   #process!: VirtualProcess;
-  #refs: readonly number[] = [];
   #starts = 0;
   #stopping: Promise<void> | undefined;
   /** Ends what the latest `configure` has opened. */
@@ -144,7 +143,12 @@ export class TestRun {
 
   #controls(driven: DrivenPorts): object {
     const { time, settings } = this.machine;
-    const refs = (): readonly number[] => this.#refs;
+    const refs = (): readonly number[] => {
+      const { topology } = this.#process;
+      const rows = Array.from({ length: this.#code.agent ? topology.agents : 0 }, (_, row) => row);
+      const occupied = rows.filter((row) => isOccupiedAtStart(topology, row));
+      return occupied.map((row) => toUserRef(topology, row));
+    };
     return {
       seed: settings.seed,
       get refs(): readonly number[] {
@@ -202,10 +206,6 @@ export class TestRun {
 
   /** Starts the first process, or the next one after {@link stop}. A mesh snapshot `from` replaces the journal. */
   async start(from?: Cut): Promise<void> {
-    const { topology } = this.machine.settings;
-    const rows = Array.from({ length: this.#code.agent ? topology.agents : 0 }, (_, row) => row);
-    const occupied = rows.filter((row) => isOccupiedAtStart(topology, row));
-    this.#refs = occupied.map((row) => toUserRef(topology, row));
     this.#configured.abort();
     this.#configured = new AbortController();
     const context = { signal: this.#configured.signal };
@@ -381,7 +381,13 @@ export class TestRun {
         await driver.pass(Math.max(0, gathers.embargoEndMs - nowMs), () => false);
       else {
         const { view } = dispatcher;
-        await driver.pass(endMs - nowMs, () => process.isDrainedBy(endMs) && !hasOpenLaters(view));
+        await driver.pass(
+          endMs - nowMs,
+          () =>
+            process.isDrainedBy(endMs) &&
+            !hasOpenLaters(view) &&
+            process.main.membership?.isBusy !== true,
+        );
         if (!addressesNamedAgents(gathers.all, view))
           await this.#within(deadlineMs, process.named?.stop(deadlineMs));
       }

@@ -5,13 +5,13 @@ import { checkType } from "../../api/actor/known-options.ts";
 import { refOf, withoutTag } from "../../coordination/registry/child-ref.ts";
 import { expectedAgent, indexOfAddress } from "../../coordination/topology/address.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
-import { fromUserRef } from "../../coordination/topology/tree-refs.ts";
+import { fromUserRef, isHandle, translatesRefs } from "../../coordination/topology/tree-refs.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { rowOfChildPath } from "./child-paths.ts";
 
 /** A target from a user's code, as {@link resolve} takes it. Throws UnknownActorError for a removed agent's ref. */
 export function fromUser<Target>(topology: Topology, target: Target): Target {
-  if (topology.refs === undefined || typeof target !== "number") return target;
+  if (typeof target !== "number" || !translatesRefs(topology)) return target;
   const row = fromUserRef(topology, target);
   if (row >= 0) return row as Target;
   throw new UnknownActorError(
@@ -20,7 +20,7 @@ export function fromUser<Target>(topology: Topology, target: Target): Target {
   );
 }
 
-/** Index of a row, a child's ref or an address; UnknownActorError when the mesh has no such agent. */
+/** Index of a row, a child's ref, a member's handle or an address; UnknownActorError when the mesh has no such agent. */
 export function resolve(thread: ThreadContext, target: number | string): number {
   const isAgent =
     typeof target === "number" && target >>> 0 === target && target < thread.fixedRows;
@@ -31,6 +31,7 @@ function resolveOther({ view }: ThreadContext, target: number | string): number 
   const { topology } = view;
   if (typeof target === "number") {
     const row = withoutTag(topology, target);
+    if (isHandle(target) && row >= 0) return row;
     if (Number.isInteger(row) && row >= 0 && row < topology.rows && takesMessages(topology, row))
       return row;
     throw new UnknownActorError(

@@ -3,7 +3,13 @@ import { InvalidOptionError, UnknownActorError } from "../../api/actor/errors.ts
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { listAgents } from "../../coordination/topology/address.ts";
 import { clusterOf, type Topology } from "../../coordination/topology/topology.ts";
-import { roleNamesOf, rowsOfPart, rowsOfRoleIn } from "../../coordination/topology/tree.ts";
+import {
+  hasAgentAt,
+  type PlacedTree,
+  roleNamesOf,
+  rowsOfPart,
+  rowsOfRoleIn,
+} from "../../coordination/topology/tree.ts";
 import { RoleBehaviors } from "./role-behaviors.ts";
 
 /** Finds the agents of a tree by their role, for `ctx.find`, `ctx.findAll` and `ctx.delegate`. */
@@ -61,8 +67,10 @@ export class RoleFinder {
     const topology = this.#topology;
     const name = typeof role === "string" ? role : this.nameOf(role, "role");
     const near = this.findAll(from, name);
-    const rows = near.length > 0 ? near : (this.#rowsOf(name) ?? []);
+    const rows = near.length > 0 ? near : this.#occupied(this.#rowsOf(name) ?? []);
     if (rows.length === 1) return rows[0];
+    if (rows.length === 0)
+      throw new UnknownActorError(name, "a role with one agent, but it has no member");
     const candidates = listAgents(topology, rows);
     throw new UnknownActorError(
       name,
@@ -78,7 +86,11 @@ export class RoleFinder {
     const near = tree === undefined ? [] : rowsOfRoleIn(tree, clusterOf(topology, from), name);
     if (near.length === 0 && this.#rowsOf(name) === undefined)
       throw new UnknownActorError(name, this.#expected(name));
-    return near;
+    return this.#occupied(near);
+  }
+
+  #occupied(rows: readonly number[]): number[] {
+    return rows.filter((row) => hasAgentAt(this.#topology.tree as PlacedTree, row));
   }
 
   #rowsOf(role: string): readonly number[] | undefined {

@@ -4,8 +4,10 @@ import {
   ACTIVE,
   DEGRADED,
   isOver,
+  NOT_STARTED,
   OFFLINE,
   QUARANTINED,
+  STARTING,
   VACANT_SLOT,
 } from "../../coordination/registry/agent-state.ts";
 import { reportedState } from "../../coordination/registry/presence.ts";
@@ -13,6 +15,7 @@ import { FLAG_BLOCKED, FLAG_DEGRADED } from "../../coordination/registry/registr
 import { HEALTHY_ACTIVE_RATE } from "../../coordination/registry/summary.ts";
 import { CIRCUIT_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
 import { isNamedRow, namedRowsOf } from "../../coordination/topology/topology.ts";
+import { isLiveRow } from "../../coordination/topology/tree.ts";
 import type { ThreadView } from "../thread/memory.ts";
 
 /** Counts the agents of the rows [from, to). */
@@ -119,7 +122,10 @@ export function countOutOfService(view: ThreadView): number {
 }
 
 /** Whether an inactive agent counts as a member. A joining agent that is not up yet does not count as missing. */
-export function isMember({ registry, routes }: ThreadView, row: number): boolean {
-  if (registry.state[row] === VACANT_SLOT) return false;
+export function isMember({ registry, routes, topology }: ThreadView, row: number): boolean {
+  const state = registry.state[row];
+  if (state === VACANT_SLOT) return false;
+  const isStarting = state === NOT_STARTED || (state === STARTING && registry.restarts[row] === 0);
+  if (isStarting && isLiveRow(topology.tree, row)) return false;
   return (routes.marks[row] & RouteMark.OUTSIDE) === 0;
 }

@@ -12,7 +12,7 @@ import { isInTreePart, withTreeName } from "../../coordination/topology/address.
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
-import { childStampAt } from "../messaging/child-stamp.ts";
+import { ownerStampAt } from "../messaging/owner-stamp.ts";
 import {
   ABANDONED_LETTER,
   DEAD_LETTER_CODES,
@@ -20,13 +20,7 @@ import {
   STORED_LETTER,
 } from "../sending/dead-letter-code.ts";
 import type { ConfirmReplay } from "../sending/write-ahead.ts";
-import {
-  type AddressView,
-  addressIn,
-  isName,
-  isSelected,
-  recipientOf,
-} from "../thread/addresses.ts";
+import { type AddressView, isName, isSelected, recipientOf } from "../thread/addresses.ts";
 import { isOutside } from "../thread/message-id.ts";
 import { HEADER_VERB } from "../thread/names.ts";
 import {
@@ -39,6 +33,7 @@ import { letterHeaderOf } from "./call-stub.ts";
 import { checkDiscardFilter } from "./discard-filter.ts";
 import { EventLetters, type FailedEvent } from "./event-letters.ts";
 import { type FailedCall, FailedCalls } from "./failed-calls.ts";
+import { isMemberTarget, memberRefOf, nameOfMember, rowOfMember } from "./member-letters.ts";
 import { RecentLetters } from "./recent-letters.ts";
 import { type ReplayFilter, replayAll } from "./replay-all.ts";
 import { type StoredLetter, StoredLetters } from "./stored-letters.ts";
@@ -74,6 +69,8 @@ export interface DeadLetterHost extends AddressView, OffloaderHost {
     childRef?: number,
     confirm?: ConfirmReplay,
   ): Promise<boolean>;
+  /** The name of the actor in `row` that has sent the message numbered `sequence`. */
+  senderOf(row: number, sequence: number): string;
   /** `store` writes a letter to the journal, and `erase` deletes one. */
   store(record: CutDeadLetter): void;
   erase(record: CutDeadLetter): void;
@@ -123,6 +120,8 @@ export class DeadLetterStore implements DeadLetters {
   readonly #replaying = new Set<number>();
   /** The ref of each letter's target child, whose address may since have been reused. */
   readonly #childRefs = new WeakMap<DeadLetter, number>();
+  /** The same for a member, whose name may since have been reused too. */
+  readonly #memberRefs = new WeakMap<DeadLetter, number>();
   /** Calls are listed without their header, and replayed with it. */
   readonly #wholeCalls = new WeakMap<DeadLetter, unknown>();
   #total: Counts = noCounts();
@@ -167,7 +166,10 @@ export class DeadLetterStore implements DeadLetters {
   receive(words: Int32Array, doubles: Float64Array, word: number, message: unknown): void {
     const code = Frame.operation(doubles, word) % DEAD_LETTER_CODES;
     const unlisted = Math.floor(Frame.operation(doubles, word) / DEAD_LETTER_CODES);
+    const { topology } = this.#host;
+    const stamp = ownerStampAt(words, doubles, word);
     const facts = {
+      ...(isMemberTarget(topology, Frame.target(words, word)) && { stamp }),
       atMs: Frame.deadlineMs(doubles, word),
       reason: DEAD_LETTER_REASONS[code] ?? "undecodable",
       target: Frame.target(words, word),
@@ -180,8 +182,6 @@ export class DeadLetterStore implements DeadLetters {
     const isStored = Frame.hash(words, word) === STORED_LETTER;
     const callerGaveUp = Frame.hash(words, word) === ABANDONED_LETTER;
     const letter = this.#letterOf(facts, message, isStored, callerGaveUp);
-    const { topology } = this.#host;
-    const stamp = childStampAt(words, doubles, word);
     if (facts.target >= topology.spawnBase && stamp > 0)
       this.#childRefs.set(letter, refWithTag(topology, facts.target, stamp - 1));
     const isOneWay = Frame.hash(words, word) === ONE_WAY_LETTER;
@@ -315,14 +315,20 @@ export class DeadLetterStore implements DeadLetters {
   }
 
   #letterOf(
-    { atMs, reason, target, sender, sequence, priority }: Omit<CutDeadLetter, "origin" | "payload">,
+    facts: Omit<CutDeadLetter, "origin" | "payload">,
     message: unknown,
     isStored: boolean,
     callerGaveUp = false,
   ): DeadLetter {
     const host = this.#host;
+    const { atMs, reason, target, sender, sequence, priority } = facts;
+    const memberRef = memberRefOf(host.topology, facts);
     const failed = reason === "listener-failed" ? (message as FailedEvent | undefined) : undefined;
-    const recipient = failed?.event.agent ?? recipientOf(host, target, message);
+    const recipient =
+      failed?.event.agent ??
+      (memberRef === undefined
+        ? recipientOf(host, target, message)
+        : nameOfMember(host.topology, memberRef));
     const hasHeader =
       isName(host, recipient) && Array.isArray(message) && message[1] === HEADER_VERB;
     const letter: DeadLetter = {
@@ -330,7 +336,7 @@ export class DeadLetterStore implements DeadLetters {
       atMs,
       reason,
       target: recipient,
-      sender: isOutside(host.topology, sender) ? undefined : addressIn(host, sender),
+      sender: isOutside(host.topology, sender) ? undefined : host.senderOf(sender, sequence),
       sequence,
       priority,
       message: hasHeader ? message.toSpliced(1, 2) : message,
@@ -342,6 +348,7 @@ export class DeadLetterStore implements DeadLetters {
         typeof message[2]?.signalRun === "string" && { signalRun: message[2].signalRun }),
       ...(hasHeader && message[2]?.storedArguments !== undefined && { hasLargeArguments: true }),
     };
+    if (memberRef !== undefined && failed === undefined) this.#memberRefs.set(letter, memberRef);
     if (hasHeader && !isStored) this.#wholeCalls.set(letter, message);
     return letter;
   }
@@ -428,6 +435,8 @@ export class DeadLetterStore implements DeadLetters {
     // An undecodable message would be resent as `undefined`, which would lose its bytes.
     const isUndecodable = letter.message === undefined && stored?.record.payload !== undefined;
     if (isUndecodable || stored?.isOrphan) return false;
+    const memberRef = this.#memberRefs.get(letter);
+    if (memberRef !== undefined && rowOfMember(this.#host.topology, memberRef) < 0) return false;
     this.#replaying.add(id);
     try {
       if (!(await this.#resendInOrder(letter, stored, confirm)) || !this.#replaying.has(id))

@@ -114,14 +114,15 @@ export class StatusReader {
       total: counted.total - unprobed,
       offline: counted.offline - unprobed,
     };
-    const failing = topology.named > 0 ? this.#countFailingSectors(agents.offline, stats) : 0;
+    const mayBeEmpty = topology.named > 0 || topology.tree?.members !== undefined;
+    const failing = mayBeEmpty ? this.#countFailingSectors(agents.offline, stats) : 0;
     const workers = byThread.slice(1).map((members, i) => this.#worker(i + 1, members));
     return {
       agents,
       sectors: {
         total: topology.sectors,
-        // A sector of named agents is healthy while none of them is loaded, too.
-        healthy: topology.named > 0 ? topology.sectors - failing : stats.sectorsHealthy,
+        // A sector of named agents or of members is healthy while it is empty, too.
+        healthy: mayBeEmpty ? topology.sectors - failing : stats.sectorsHealthy,
       },
       meanImpedance: stats.globalMeanImpedance,
       p95Impedance: stats.globalP95Impedance,

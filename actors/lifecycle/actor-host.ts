@@ -10,9 +10,9 @@ import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor
 import type { Receipt } from "../../api/actor/receipt.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
-import { tagOf } from "../../coordination/registry/child-ref.ts";
+import { tagOf, withoutTag } from "../../coordination/registry/child-ref.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
-import { toUserRef } from "../../coordination/topology/tree-refs.ts";
+import { toUserRef, translatesRefs } from "../../coordination/topology/tree-refs.ts";
 import { NO_EMBARGO } from "../../mailbox/embargo.ts";
 import type { AgentCell, CellHost, TurnEnvelope } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
@@ -64,10 +64,12 @@ export class ActorHost implements CellHost {
     this.#parts = parts;
     this.thread = parts.thread;
     const { tellNext } = parts.outbox;
-    this.tellNext =
-      parts.thread.view.topology.refs === undefined
-        ? tellNext
-        : (cell, target, message) => tellNext(cell, this.#targetOf(cell, target), message);
+    const { topology } = parts.thread.view;
+    this.tellNext = translatesRefs(topology)
+      ? (cell, target, message) =>
+          typeof target === "number" &&
+          tellNext(cell, withoutTag(topology, this.#targetOf(cell, target) as number), message)
+      : tellNext;
     this.#outbox = parts.outbox;
     this.#askSender = parts.askSender;
   }
@@ -75,7 +77,7 @@ export class ActorHost implements CellHost {
   /** The cell of a named agent is called by the runtime, with rows. Its own `ctx` translates the refs of its actions. */
   #targetOf({ self }: AgentCell, target: number | string): number | string {
     const { topology } = this.thread.view;
-    if (topology.refs === undefined || isNamedRow(topology, self)) return target;
+    if (!translatesRefs(topology) || isNamedRow(topology, self)) return target;
     return fromUser(topology, target);
   }
 
@@ -229,6 +231,10 @@ export class ActorHost implements CellHost {
   findAll(cell: AgentCell, role: Behavior | string): number[] {
     const rows = this.#parts.lifecycle.roleFinder.findAll(cell.identity, role);
     return rows.map((row) => toUserRef(this.thread.view.topology, row));
+  }
+
+  argsOf(cell: AgentCell): unknown {
+    return this.#parts.lifecycle.roster.argsOf(cell);
   }
 
   ref(name: string): number {

@@ -16,6 +16,7 @@ import type { ThreadContext } from "../thread/context.ts";
 import { noteActs } from "./behavior-swap.ts";
 import type { CellStopper } from "./cell-stopper.ts";
 import type { CellTerminator } from "./cell-terminator.ts";
+import { FirstStarts } from "./first-starts.ts";
 import { markStarts, replaceEarlierStarts } from "./hook-starts.ts";
 import type { ActorLifecycleHooks, ActorLifecycleParts } from "./lifecycle-parts.ts";
 import { endStartTells, type StartTells } from "./start-tells.ts";
@@ -33,6 +34,7 @@ export interface CellStarterParts {
 
 /** Makes a cell, which is one incarnation on an agent's mailbox, and gives it its state from `init` or `restore`. */
 export class CellStarter {
+  readonly firstStarts: FirstStarts = new FirstStarts();
   readonly #thread: ThreadContext;
   readonly #hooks: ActorLifecycleHooks;
   readonly #cells: CellTable;
@@ -234,6 +236,7 @@ export class CellStarter {
     view.registry.state[cell.self] = ACTIVE;
     cell.endWaits();
     view.control[CONTROL_BOOTED]++;
+    this.firstStarts.succeed(cell.self);
     this.#parts.resourceSnapshots.onReady(cell, this.#startTells.toldBy(cell));
     if (!this.#parts.contextIntegrity.isWhole(cell)) return;
     this.#hooks.roles.started(cell.self);
@@ -243,7 +246,12 @@ export class CellStarter {
 
   #failedToStart(cell: AgentCell, error: unknown): void {
     this.#thread.view.control[CONTROL_BOOTED]++;
-    this.#failedToLoad(cell, error);
+    if (!this.firstStarts.fail(cell.self, error)) {
+      this.#failedToLoad(cell, error);
+      return;
+    }
+    this.#terminator.stateless.add(cell);
+    this.#stopper.stop(cell, "failed");
   }
 
   /**

@@ -19,6 +19,7 @@ import {
 import { refOf, refWithTag, rowOfRef, tagOf } from "../../coordination/registry/child-ref.ts";
 import { FLAG_LOST } from "../../coordination/registry/registry.ts";
 import { sectorOf } from "../../coordination/topology/topology.ts";
+import { fromUserRef } from "../../coordination/topology/tree-refs.ts";
 import type { WatchResource } from "../../mailbox/actor-resource.ts";
 import { FrameKind, frameType } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
@@ -225,7 +226,7 @@ export class DeathWatch {
       const open = this.#watchOfTurn(cell);
       for (const ref of open === undefined ? pending.keys() : [...pending.keys(), open.watched]) {
         const watch = { kind: "watch", watcher: cell.self, watched: this.#rowOf(ref) } as const;
-        const endedTag = tagOf(topology, ref);
+        const endedTag = tagOf(topology, fromUserRef(topology, ref));
         if (this.#isCurrent(ref)) yield watch;
         else if (endedTag) yield { ...watch, endedTag };
       }
@@ -235,10 +236,9 @@ export class DeathWatch {
   /** Sets a watch that {@link save} has saved. */
   restore(cell: AgentCell, { watched, endedTag }: WatchResource): void {
     const { topology, registry } = this.#thread.view;
-    const ref =
-      endedTag === undefined
-        ? refOf(topology, registry, watched)
-        : refWithTag(topology, watched, endedTag);
+    let ref = refOf(topology, registry, watched);
+    if (endedTag !== undefined)
+      ref = watched < topology.spawnBase ? endedTag - 1 : refWithTag(topology, watched, endedTag);
     this.watch(cell, ref).isRestored = true;
   }
 

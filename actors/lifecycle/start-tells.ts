@@ -17,7 +17,7 @@ import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
 import type { AgentCell } from "../cell/cell.ts";
-import { childStampAt } from "../messaging/child-stamp.ts";
+import { ownerStampAt } from "../messaging/owner-stamp.ts";
 import type { PayloadReader } from "../messaging/payload-reader.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
@@ -194,7 +194,7 @@ export class StartTells {
     const at = (isOverflowed(entry) ? 0 : entry) + SLOT_FRAME;
     const deadlineMs = Frame.deadlineMs(doubles, at);
     const isExpired = deadlineMs !== 0 && deadlineMs <= thread.nowMs;
-    const stamp = agent < topology.spawnBase ? 0 : childStampAt(words, doubles, at);
+    const stamp = agent < topology.spawnBase ? 0 : ownerStampAt(words, doubles, at);
     const isOfEarlierChild = stamp !== 0 && stamp !== registry.childTag[agent] + 1;
     if (Frame.source(words, at) !== agent || isExpired || isOfEarlierChild) return;
     // It will be a dead letter: see `later-messages.ts`.

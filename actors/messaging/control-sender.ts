@@ -1,3 +1,4 @@
+import type { Priority } from "../../api/actor/context.ts";
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { Outbox } from "../sending/outbox.ts";
@@ -41,11 +42,11 @@ export class ControlSender {
   }
 
   /** Whether the agent is taking turns: a probe goes through its mailbox, and is answered without calling `receive`. */
-  async probe(agent: number, timeoutMs: number): Promise<boolean> {
+  async probe(agent: number, timeoutMs: number, priority: Priority = 3): Promise<boolean> {
     const deadlineMs = this.#thread.ports.clock.nowMs() + timeoutMs;
     try {
       const { state } = await this.#send(timeoutMs, (id) =>
-        this.#outbox.probe(agent, id, deadlineMs),
+        this.#outbox.probe(agent, id, deadlineMs, priority),
       );
       return state === 1;
     } catch {

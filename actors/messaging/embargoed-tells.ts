@@ -10,6 +10,7 @@ import type { MailboxOverflow } from "../sending/mailbox-overflow.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { EmbargoedEffects } from "../thread/embargoed-effects.ts";
 import type { ClosedMailboxes } from "./closed-mailboxes.ts";
+import { isForFormerOwner } from "./owner-stamp.ts";
 
 /** A tell is three numbers in its list: its slot or its place in the overflow, its target, and its counted bytes. */
 const STRIDE = 3;
@@ -171,6 +172,7 @@ export class EmbargoedTells {
       Frame.deadlineMs(doubles, at) === 0 &&
       agent < fixedRows &&
       mailboxes.depth[agent] === 0 &&
+      !isForFormerOwner(view, slot, agent) &&
       runNext.takes(Frame.length(words, at))
     );
   }

@@ -68,14 +68,15 @@ export class FrameRouter {
    * message is a runtime record, whose values are never refused.
    */
   encode(header: Header, message: unknown, isDurable = false, isOwn = false): number {
-    header.release = 0;
+    const { tree, spawnBase } = this.#thread.view.topology;
+    header.release = isMessage(header.kind) ? (tree?.members?.stampFor(header.target) ?? 0) : 0;
     header.payload = 0;
     if (message === undefined) {
       header.flags = FrameFlag.NOTHING;
       return 0;
     }
-    // A frame for a spawned child needs `release` for the child's tag.
-    if (typeof message === "number" && header.target < this.#thread.view.topology.spawnBase) {
+    // A frame for a child or a member needs `release` for its stamp.
+    if (typeof message === "number" && header.target < spawnBase && header.release === 0) {
       header.flags = FrameFlag.NUMBER;
       header.release = message;
       return 0;

@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import { isLiveRow } from "../../coordination/topology/tree.ts";
 import { toUserRef } from "../../coordination/topology/tree-refs.ts";
 import { keepResource, resourceIn, type SentResource } from "../../mailbox/actor-resource.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind, isMarkedTell } from "../../mailbox/frame.ts";
@@ -80,8 +81,11 @@ export class SendDeduplicator {
     // Treat priority 3 as 2: the rate limit may lower it in one try and not in the next.
     const said = Math.min(priority, 2);
     // The ref, because the turn may be repeated after a change of the tree has moved the target.
-    const ref = toUserRef(this.#thread.view.topology, target);
-    const hash = createHash("sha256").update(Float64Array.of(ref, said, shape, release));
+    const { topology } = this.#thread.view;
+    const ref = toUserRef(topology, target);
+    // A member's stamp says no more than its ref, and the agent had none if it was declared at the first try.
+    const detail = isLiveRow(topology.tree, target) ? 0 : release;
+    const hash = createHash("sha256").update(Float64Array.of(ref, said, shape, detail));
     return hash.update(payload).digest().readUIntBE(0, DIGEST_BYTES);
   }
 

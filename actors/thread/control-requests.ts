@@ -1,11 +1,13 @@
 /** The control requests that threads send each other, and their replies. */
 
+import type { ErrorDetails } from "../../api/actor/error-details.ts";
 import type { Children } from "../../api/mesh/supervision.ts";
 import type { BrowseQuery } from "../../api/named/browse.ts";
 import type { AccessRequest } from "../../api/named/kind-context.ts";
 import type { FailureClass } from "../../api/services/failure-api.ts";
 import type { Sender } from "../../api/services/why-api.ts";
 import type { RemoteClockReading } from "../../coordination/clocks/remote-clocks.ts";
+import type { Member } from "../../coordination/topology/member-record.ts";
 import type { IndexRange } from "../../coordination/topology/placement.ts";
 
 /** An ask whose caller has aborted it. Sender, number and time identify a message on every node (`origin-id.ts`). */
@@ -213,6 +215,22 @@ export interface WithdrawFromDevicesRequest {
   readonly leftMs: number;
 }
 
+/** Stores a new member in the target's row. For a lead, that is a cluster, whose declared agents get the next refs. */
+export interface EnrollRequest extends Pick<Member, "ref" | "key" | "args"> {
+  readonly verb: "enroll";
+}
+
+/** The steps of `mesh.add` and `mesh.remove`: see `actors/lifecycle/roster.ts`. */
+type MemberRequest =
+  | EnrollRequest
+  | { readonly verb: "start-member" }
+  | { readonly verb: "dismiss"; readonly ref: number };
+
+/** The answer to a {@link MemberRequest}. */
+export interface MemberReply {
+  readonly failure?: ErrorDetails;
+}
+
 /** Registers or removes a death watch on the watched actor's thread. */
 export interface DeathWatchRequest {
   readonly verb: "watch" | "unwatch";
@@ -251,6 +269,7 @@ export type Request =
   | RestartRequest
   | AbortRequest
   | { readonly verb: "join" | "leave"; readonly from: number; readonly to: number }
+  | MemberRequest
   | MoveRequest
   | DeliveredRequest
   | StartTellsRequest

@@ -42,6 +42,7 @@ import {
   type Topology,
   type TopologyOptions,
 } from "../../coordination/topology/topology.ts";
+import { hasAgentAt } from "../../coordination/topology/tree.ts";
 import { Custody, custodyBytes } from "../../mailbox/custody.ts";
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import {
@@ -144,6 +145,8 @@ export interface MeshMemory {
   readonly lastErrors: SharedArrayBuffer;
   /** See `child-names.ts`. */
   readonly childNames: SharedArrayBuffer;
+  /** See `coordination/topology/member-table.ts`. Empty for a tree without live places. */
+  readonly members: SharedArrayBuffer;
   /** By row: the time for which its agent has occupied its worker, ms (Float64). Unlike the registry, it is never stored. */
   readonly processorMs: SharedArrayBuffer;
   /** By row: its agent's open promises of `later` (Int32). */
@@ -179,7 +182,7 @@ export interface MeshMemory {
   readonly traces: readonly SharedArrayBuffer[];
 }
 
-/** Allocates the memory of a mesh; pages are touched only when used. */
+/** Allocates the memory of a mesh, whose members `topology` knows from then on. Pages are touched only when used. */
 export function createMemory(
   topology: Topology,
   threads: number,
@@ -201,10 +204,10 @@ export function createMemory(
   for (let from = 0; from < agents; from += agentsPerSector)
     state.fill(VACANT_SLOT, from + startingClusters * agentsPerCluster, from + agentsPerSector);
   const { tree } = topology;
-  for (const [cluster, group] of tree?.groupOf.entries() ?? []) {
-    const from = cluster * agentsPerCluster;
-    state.fill(VACANT_SLOT, from + (tree?.roles[group]?.length ?? 0), from + agentsPerCluster);
-  }
+  const members = new SharedArrayBuffer(tree?.members?.bytes ?? 0);
+  tree?.members?.attach(members);
+  for (let row = 0; tree !== undefined && row < agents; row++)
+    if (!hasAgentAt(tree, row)) state[row] = VACANT_SLOT;
   const roleTable = new SharedArrayBuffer(roleTableBytes(topology));
   new RoleTable(roleTable, topology).begin((sector) => threadOf[topology.coordinatorBase + sector]);
   const agentsOf = Array.from({ length: threads }, (_, thread) => {
@@ -224,6 +227,7 @@ export function createMemory(
     remoteSigns: new SharedArrayBuffer(remoteSignsBytes(topology.rows)),
     lastErrors: new SharedArrayBuffer(lastErrorsBytes(agents)),
     childNames: new SharedArrayBuffer(childNamesBytes(topology)),
+    members,
     processorMs: new SharedArrayBuffer(topology.rows * Float64Array.BYTES_PER_ELEMENT),
     openLaters: new SharedArrayBuffer(topology.rows * Int32Array.BYTES_PER_ELEMENT),
     markedIn: new SharedArrayBuffer(topology.rows * Float64Array.BYTES_PER_ELEMENT),
@@ -317,6 +321,7 @@ export function openMessages(
 export function viewMemory(plan: MeshPlan, thread: number, epoch: number): ThreadView {
   const { memory } = plan;
   const topology = createTopology(plan.topology);
+  topology.tree?.members?.attach(memory.members);
   const registry = createRegistry(memory.registry, topology.rows);
   const { custody, overflow } = openMessages(plan, thread, topology);
   const names = topology.named > 0 ? plan.moduleMemory.at(-1) : undefined;

@@ -1,5 +1,10 @@
-import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
+import {
+  addressOf,
+  indexOfAddress,
+  numericAddressOf,
+} from "../../coordination/topology/address.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
+import { isLiveRow } from "../../coordination/topology/tree.ts";
 import { formerSender } from "../../coordination/topology/tree-refs.ts";
 import type { TracedMessage } from "../../mailbox/message-trace.ts";
 import type { ThreadView } from "./memory.ts";
@@ -15,7 +20,11 @@ export function messageIdOf(topology: Topology, source: number, sequence: number
 /** The sender in a message's id. In an origin id, it may be an address from before the tree was changed. */
 export function senderNameOf(topology: Topology, source: number): string {
   if (source < -1) return topology.refs?.table.senders[formerSender(source)] ?? OUTSIDE;
-  return isOutside(topology, source) ? OUTSIDE : addressOf(topology, source);
+  if (isOutside(topology, source)) return OUTSIDE;
+  // An id must stay the same after its sender has left.
+  return isLiveRow(topology.tree, source)
+    ? numericAddressOf(topology, source)
+    : addressOf(topology, source);
 }
 
 /** Whether a frame was sent from outside the mesh. */

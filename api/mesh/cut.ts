@@ -2,12 +2,14 @@ import type { OperationKind } from "../../coordination/kpis/operation-record.ts"
 import type { Arrival } from "../../coordination/planning/arrival-time.ts";
 import type { ArrivalShare } from "../../coordination/prediction/arrival-move.ts";
 import type { OperatingMode } from "../../coordination/safeguards/operating-mode.ts";
+import type { MemberRecords } from "../../coordination/topology/member-record.ts";
 import {
   createTopology,
   type Topology,
   type TopologyOptions,
   type TopologySize,
 } from "../../coordination/topology/topology.ts";
+import { isLiveCluster, isLiveRow } from "../../coordination/topology/tree.ts";
 import type { ActorResource } from "../../mailbox/actor-resource.ts";
 import type { OriginId } from "../../mailbox/origin-id.ts";
 import type { Shape } from "../../mailbox/values/shapes.ts";
@@ -50,6 +52,8 @@ export interface Cut {
   readonly shapes: readonly Shape[];
   /** States of the agents that save them, by index. */
   readonly snapshots: readonly CutSnapshot[];
+  /** The agents and clusters that `mesh.add` has added; absent without any. */
+  readonly members?: MemberRecords | undefined;
   /**
    * The named agents in the store, in opaque chunks; absent without `kinds`. If an agent is also in `snapshots`, that
    * state is the newer one.
@@ -129,6 +133,8 @@ export interface CutMessage {
   readonly heldMs?: number;
   /** Encoded bytes, a number, or no payload. */
   readonly payload: { readonly bytes: Uint8Array } | { readonly number: number } | undefined;
+  /** For a member: its ref plus 1. Without it, the message is for the present agent of the row. Files keep it only for a dead letter. */
+  readonly stamp?: number;
   /** The message was held by a worker that died, so it may already have been handled in part. */
   readonly redelivered: boolean;
   /** Number of workers that died while handling this message. */
@@ -141,7 +147,7 @@ export interface CutMessage {
 
 /** A durable message that became a dead letter. */
 export interface CutDeadLetter
-  extends Pick<CutMessage, "target" | "sender" | "priority" | "sequence" | "payload"> {
+  extends Pick<CutMessage, "target" | "sender" | "priority" | "sequence" | "payload" | "stamp"> {
   /** Together with `sequence`, identifies the dead letter in the journal. */
   readonly origin: number;
   readonly reason: DeadLetterReason;
@@ -314,6 +320,9 @@ export function checkCut(cut: Cut): void {
   const { rows, agents, sectors } = topology;
   within("epoch", "epoch", cut.epoch, 0, Number.MAX_SAFE_INTEGER);
   for (const { agent } of cut.snapshots) within("snapshots", "agent", agent, 0, rows - 1);
+  for (const { agent } of cut.members?.records ?? [])
+    if (!isLiveRow(topology.tree, agent) && !isLiveCluster(topology.tree, agent - agents))
+      throw new CutError("members", `the tree has no place for a member in row ${agent}`);
   for (const message of cut.messages) {
     within("messages", "target", message.target, 0, rows - 1);
     within("messages", "sender", message.sender, -1, rows - 1);

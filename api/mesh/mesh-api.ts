@@ -65,6 +65,7 @@ import type {
 } from "./operation-api.ts";
 import type { MeshStatus } from "./status-api.ts";
 import type { Tasks } from "./task-api.ts";
+import type { Added } from "./tree.ts";
 import type { WithTree } from "./tree-access.ts";
 
 /** A running mesh. `await using mesh = await createMesh(…)` stops it at the end of the block. */
@@ -134,6 +135,22 @@ export interface Mesh extends AsyncDisposable {
   broadcast(message: unknown, options?: BroadcastOptions<AgentSelection>): Promise<BroadcastResult>;
   /** Refs of the agents that a selection matches: `sector-7`, `sector-7/cluster-4`, a role, a group, a class or a capability. */
   select(selection: AgentSelection): readonly ActorRef[];
+  /**
+   * Adds a member to a group (`site`) or to a cluster's role (`site-oslo/sensor`) that has `max` in the tree. `args` become its
+   * `ctx.args`, and take at most 16 KiB. Resolves when the member is stored and its `init` has ended.
+   *
+   * Rejects with MESH_KEY_TAKEN if another cluster has the key, MESH_NO_ROOM if the group or role is full, and MESH_START_FAILED
+   * if `init` throws or takes over a minute. Also with MESH_INVALID_OPTION, MESH_FROZEN, MESH_JOURNAL_DISK or MESH_CUSTODY_FULL.
+   * None of those leaves a member behind. After MESH_STOPPED, the next start may have it.
+   */
+  add(part: string, key: string, args?: unknown): Promise<Added>;
+  /**
+   * Removes a member, or a cluster with all its agents, and deletes their states. Messages that were sent before get 5 s, and the
+   * rest become dead letters. Resolves when that is stored, or with false if there is no such member.
+   *
+   * Rejects with MESH_INVALID_OPTION for a name that the tree declares, with MESH_FROZEN, or with MESH_JOURNAL_DISK.
+   */
+  remove(name: string): Promise<boolean>;
   ref(address: string): ActorRef;
   address(ref: ActorRef): string;
   /**

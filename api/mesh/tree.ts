@@ -30,6 +30,8 @@ export interface TreeChanges {
 export interface TreeGroup<Roles = object> extends RegionSupervisionOptions {
   /** Its clusters are spread evenly over the workers, and each runs on one. Default 1. */
   readonly clusters?: number;
+  /** Instead of `clusters`: the group starts empty, and `mesh.add("site", "oslo")` adds up to this many clusters, such as `site-oslo`. */
+  readonly max?: number;
   /** The agents of each cluster, by role: at most 1,000 in all. `rest-for-one` follows their order. */
   readonly agents: [keyof Roles] extends [never]
     ? Readonly<Record<string, TreeAgents>>
@@ -48,8 +50,18 @@ export interface TreeRole {
    * Stored data follows the keys. A numbered agent has its number as its key, so `["1", "3"]` removes the second of three.
    */
   readonly keys?: readonly string[];
+  /** Instead of `count`: the role starts empty, and `mesh.add("site-oslo/sensor", "SN7")` adds up to this many agents to a cluster. */
+  readonly max?: number;
   /** Their impedance class, which predicts their delay until it is measured. Default `CLASS_A_EDGE`, except for people. */
   readonly class?: ImpedanceClass;
   /** An adapter, or another module. Default: the export of the mesh's `agent` module that has the role's name. */
   readonly agent?: AgentSource;
+}
+
+/** The result of `mesh.add`. */
+export interface Added {
+  /** The member's full name, such as `site-oslo/sensor-SN7`. */
+  readonly name: string;
+  /** False if it was a member already. Its state and its arguments are then unchanged. */
+  readonly added: boolean;
 }

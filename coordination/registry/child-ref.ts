@@ -9,8 +9,16 @@
  */
 
 import { fence } from "../../mailbox/fence.ts";
+import { NO_MEMBER_REF } from "../topology/member-record.ts";
 import { MAX_SPAWN_CAPACITY, type Topology } from "../topology/topology.ts";
-import { fromUserRef, toUserRef } from "../topology/tree-refs.ts";
+import { isLiveRow } from "../topology/tree.ts";
+import {
+  fromUserRef,
+  isHandle,
+  memberRefIn,
+  rowOfHandle,
+  toUserRef,
+} from "../topology/tree-refs.ts";
 import type { Registry } from "./registry.ts";
 
 /** Refs with a tag start here, above every row. */
@@ -54,11 +62,13 @@ export function senderRefOf(
   row: number,
   sequence: number,
 ): number {
-  if (row < topology.spawnBase) return toUserRef(topology, row);
+  const isChild = row >= topology.spawnBase;
+  if (!isChild && !isLiveRow(topology.tree, row)) return toUserRef(topology, row);
   const ref = refOf(topology, registry, row);
-  // A spawn writes `bornAfter` and then the tag, so read them in reverse. Otherwise a later child could pass as the sender.
+  // A row gets `bornAfter` and then its new ref, so read them in reverse. Otherwise a later owner could pass as the sender.
   fence();
-  return sequence > registry.bornAfter[row] ? ref : refWithTag(topology, row, ENDED_TAG);
+  if (sequence > registry.bornAfter[row]) return ref;
+  return isChild ? refWithTag(topology, row, ENDED_TAG) : NO_MEMBER_REF;
 }
 
 /** A ref for a child of another node. What is sent to it becomes a dead letter, as for a child that has ended. */
@@ -71,17 +81,19 @@ export function rowOfRef(topology: Topology, ref: number): number {
   return withoutTag(topology, fromUserRef(topology, ref));
 }
 
-/** The row of a child's ref. An untagged or invalid number is returned unchanged. */
-export function withoutTag({ spawnBase, spawnCapacity }: Topology, ref: number): number {
+/** The row of a child's ref, or of a member's handle. An untagged or invalid number is returned unchanged. */
+export function withoutTag(topology: Topology, ref: number): number {
+  if (isHandle(ref)) return rowOfHandle(topology, ref);
+  const { spawnBase, spawnCapacity } = topology;
   if (ref < TAGGED || !Number.isSafeInteger(ref) || spawnCapacity === 0) return ref;
   const slot = ref & (SLOTS - 1);
   // A ref that a larger mesh stored is that of a child that has ended: any row with another tag will do.
   return spawnBase + (slot < spawnCapacity ? slot : slot % spawnCapacity);
 }
 
-/** The tag of a ref; undefined for an address, which names whichever child is in the row. */
+/** The tag of a child's ref, or a member's stamp; undefined for an address, which names whichever actor is in the row. */
 export function tagOf({ spawnCapacity }: Topology, target: number | string): number | undefined {
   if (typeof target !== "number") return undefined;
-  if (target < TAGGED) return 0;
+  if (target < TAGGED) return memberRefIn(target) + 1;
   return (target & (SLOTS - 1)) < spawnCapacity ? Math.floor((target - TAGGED) / SLOTS) : ENDED_TAG;
 }

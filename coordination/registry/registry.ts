@@ -19,7 +19,7 @@ export const REGISTRY_LAYOUT = {
   ownDelayMs: "f32",
   /** For a spawned child: the tag in its ref. See `child-ref.ts`. */
   childTag: "f64",
-  /** For a spawned child: the sequence of the last message that its thread sent before the spawn. */
+  /** For a spawned child or a member: the sequence of the last message that its thread sent before it came. */
   bornAfter: "f64",
   /** One-way latency, tracked median, ms. */
   latencyMs: "f32",

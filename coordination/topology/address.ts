@@ -3,11 +3,19 @@
  * coordinator), `orchestrator`, `spawned-3`. Addresses count from 1; indices count from 0.
  *
  * In a mesh with a tree, the address of an agent or a cluster is its name: `line-7/pump-2`, `line-7`. Its numeric address
- * is accepted too.
+ * is accepted too, and so is the last part of a member's name: `sensor-SN7`.
  */
 import type { IndexRange } from "./placement.ts";
 import { agentIndex, coordinatorOf, kindOf, leadOf, type Topology } from "./topology.ts";
-import { agentNameAt, identityOf, roleAt, rowOfAgentName, rowsOfPart } from "./tree.ts";
+import {
+  agentNameAt,
+  hasAgentAt,
+  identityOf,
+  type PlacedTree,
+  roleAt,
+  rowOfAgentName,
+  rowsOfPart,
+} from "./tree.ts";
 
 const ADDRESS = /^sector-(\d+)(?:\/cluster-(\d+)(?:\/agent-(\d+))?)?$/;
 /** What follows the slash is the name that a child was given, for people to read. */
@@ -45,7 +53,9 @@ export function sectorAddress(sector: number): string {
 
 /** Address of a cluster, given its mesh-wide index from 0. */
 export function clusterAddress(topology: Topology, cluster: number): string {
-  return topology.tree?.clusterNames[cluster] || numericCluster(topology, cluster);
+  const { tree, leadBase } = topology;
+  const name = tree?.clusterNames[cluster] || tree?.members?.nameAt(leadBase + cluster);
+  return name ?? numericCluster(topology, cluster);
 }
 
 function numericCluster(topology: Topology, cluster: number): string {
@@ -55,6 +65,18 @@ function numericCluster(topology: Topology, cluster: number): string {
 
 /** Index of an address, or −1 if the mesh has no such address. */
 export function indexOfAddress(topology: Topology, address: string): number {
+  const { tree } = topology;
+  const known = tree === undefined ? -1 : knownRowOf(tree, address);
+  return known >= 0 ? known : parseAddress(topology, address);
+}
+
+/** The lookups that a tell by name usually needs. */
+function knownRowOf({ members, foundRows }: PlacedTree, name: string): number {
+  const member = members === undefined ? -1 : members.rowOfName(name);
+  return member >= 0 ? member : (foundRows.get(name) ?? -1);
+}
+
+function parseAddress(topology: Topology, address: string): number {
   if (address === "orchestrator") return topology.orchestrator;
   const place = ADDRESS.exec(address);
   if (!place) return indexOfName(topology, address) ?? indexOfSpawned(topology, address);
@@ -74,6 +96,8 @@ export function indexOfAddress(topology: Topology, address: string): number {
 function indexOfName(topology: Topology, name: string): number | undefined {
   const { tree } = topology;
   if (tree === undefined || typeof name !== "string") return undefined;
+  const known = knownRowOf(tree, name);
+  if (known >= 0) return known;
   const cluster = tree.clusterNamed.get(name);
   const index = cluster === undefined ? rowOfAgentName(tree, name) : leadOf(topology, cluster);
   return index < 0 ? undefined : index;
@@ -124,19 +148,24 @@ export function expectedAgent(topology: Topology, given: string): string {
   const { tree } = topology;
   if (tree === undefined)
     return `sector-1/cluster-1/agent-1 to ${addressOf(topology, topology.agents - 1)}`;
+  const namesakes = tree.members?.rowsOfName(String(given)) ?? [];
+  if (namesakes.length > 1) return `one of ${listAgents(topology, namesakes)}`;
   const [head] = String(given).split("/");
   const cluster = tree.clusterNamed.get(head);
-  const rows =
+  const places =
     cluster === undefined
       ? rowsOfPart(tree, head)
       : tree.roles[tree.groupOf[cluster]].map(
           (_, place) => cluster * tree.agentsPerCluster + place,
         );
-  if (rows !== undefined) {
+  const rows = places?.filter((row) => hasAgentAt(tree, row)) ?? [];
+  if (rows.length > 0) {
     const part = tree.layout.some(({ name }) => name === head) ? "group" : "role";
     const of = cluster === undefined ? `the ${part} ${head}` : `the cluster ${head}`;
     return `one agent of ${of}: ${listAgents(topology, rows)}`;
   }
+  if (tree.members !== undefined)
+    return "the name of an agent that the tree declares, or of a member that was added and not removed";
   const groups = tree.clustersOf.map((clusters) =>
     [...new Set([clusters[0], clusters.at(-1) as number])]
       .map((each) => tree.clusterNames[each])

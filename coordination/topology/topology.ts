@@ -16,7 +16,13 @@ import { wholeNumber } from "../primitives/check.ts";
 import { assignClasses, type ClassShares, classCounts } from "./class-mix.ts";
 import { IMPEDANCE_CLASSES } from "./impedance-class.ts";
 import { DEFAULT_SHAPE, MAX_AGENTS, MAX_SHAPE, type Shape, shapeFor } from "./shape.ts";
-import { type PlacedTree, placeTree, type RoleLayout, roleAt, type TreeLayout } from "./tree.ts";
+import {
+  hasAgentAt,
+  type PlacedTree,
+  placeTree,
+  type RoleLayout,
+  type TreeLayout,
+} from "./tree.ts";
 import { type PlacedRefs, placeRefs, type RefTable } from "./tree-refs.ts";
 
 /** The kind of actor at an index. */
@@ -184,9 +190,9 @@ export function sizeInWords(size: TopologySize): string {
   return `${agents}${reserve}${named}`;
 }
 
-/** Whether this slot has an agent when the mesh starts, that is, it is not reserved or left over by a tree. */
+/** Whether this slot has an agent when the mesh starts, that is, it is not reserved, vacant or left over by a tree. */
 export function isOccupiedAtStart(topology: Topology, agent: number): boolean {
-  if (topology.tree !== undefined) return roleAt(topology.tree, agent) !== undefined;
+  if (topology.tree !== undefined) return hasAgentAt(topology.tree, agent);
   const within = agent % topology.agentsPerSector;
   return within < topology.startingClusters * topology.agentsPerCluster;
 }

@@ -22,7 +22,9 @@ export function describeTreeChanges(stored: TreeLayout = [], current: TreeLayout
 
 function changesOfGroup(path: string, stored: GroupLayout, current: GroupLayout): string[] {
   return [
-    ...changeOf(`${path}.clusters`, stored.clusters, current.clusters),
+    ...(stored.isLive || current.isLive
+      ? changeOf(path, sizeOf(stored.clusters, stored), sizeOf(current.clusters, current))
+      : changeOf(`${path}.clusters`, stored.clusters, current.clusters)),
     ...changesAmong(`${path}.agents`, stored.roles, current.roles, (rolePath, was, is) => [
       ...changesOfAgents(rolePath, was, is),
       ...changeOf(`${rolePath}.class`, was.class ?? "not set", is.class ?? "not set"),
@@ -30,7 +32,13 @@ function changesOfGroup(path: string, stored: GroupLayout, current: GroupLayout)
   ];
 }
 
+function sizeOf(size: number, { isLive }: GroupLayout | RoleLayout): string {
+  return isLive ? `max ${size}` : `${size} declared`;
+}
+
 function changesOfAgents(path: string, stored: RoleLayout, current: RoleLayout): string[] {
+  if (stored.isLive || current.isLive)
+    return changeOf(path, sizeOf(stored.count, stored), sizeOf(current.count, current));
   if ((stored.keys ?? current.keys) === undefined)
     return changeOf(path, stored.count, current.count);
   const [was, is] = [stored, current].map((role) => keysOf(role).map((name) => ({ name })));

@@ -4,10 +4,15 @@ import { addressOf } from "./address.ts";
 import { RefReservations } from "./ref-reservations.ts";
 import { sizeInWords, type Topology, topologySize } from "./topology.ts";
 import {
+  clusterKeyOf,
   type GroupLayout,
+  hasAgentAt,
+  hasLivePlaces,
   identityOf,
   keysOf,
   type PlacedTree,
+  type RoleLayout,
+  roleAt,
   roleNamesOf,
   rowsOfTree,
 } from "./tree.ts";
@@ -28,6 +33,8 @@ export interface TreeMove {
   readonly renamed: readonly string[];
   /** By each stored group and `group/role` that `to` still has: its name there, in the same form. */
   readonly newNames: ReadonlyMap<string, string>;
+  /** The options of the groups and roles whose `max` is too small for their members, such as `tree.site`. */
+  readonly crowded: readonly string[];
 }
 
 /** Entries of `removed` above which an error names roles and groups instead. */
@@ -41,7 +48,7 @@ export function hasOnlyNames({ tree, startingClusters }: Topology): boolean {
 /** Whether two topologies declare the same agents in the same order, so that one table of refs fits both. */
 export function hasSameNames(one: Topology, other: Topology): boolean {
   const [names, otherNames] = [one, other].map(({ tree }) =>
-    JSON.stringify(tree?.layout, ["name", "clusters", "roles", "count", "keys"]),
+    JSON.stringify(tree?.layout, ["name", "clusters", "roles", "count", "keys", "isLive"]),
   );
   return hasOnlyNames(one) && hasOnlyNames(other) && names === otherNames;
 }
@@ -56,57 +63,102 @@ export function needsMove(from: Topology, to: Topology, renames: Renames = {}): 
   if (!canMove(from, to)) return false;
   if (sizeInWords(topologySize(from)) !== sizeInWords(topologySize(to))) return true;
   if (hasSameNames(from, to)) return false;
+  // The declared agents of a live group have records, and one that a release adds needs its own.
+  if (hasLivePlaces(from.tree?.layout) || hasLivePlaces(to.tree?.layout)) return true;
   const { rows, gone, renamed } = planMove(from, to, renames);
   const staysInPlace = gone.length + renamed.length === 0 && [...rows].every(([a, b]) => a === b);
   return from.refs !== undefined || !staysInPlace;
 }
 
-/** Matches the agents of two topologies. The first of several is the one that had no number. */
+/**
+ * Matches the agents of two topologies, of which `from` knows its members. The first of several is the one that had no number.
+ * Where `to` has live places, the agents or clusters take the first ones.
+ */
 export function planMove(from: Topology, to: Topology, renames: Renames = {}): TreeMove {
   const rows = new Map<number, number>();
   const renamed = new Set<string>();
   const newNames = new Map<string, string>();
+  const crowded = new Set<string>();
   const [stored, current] = [from.tree, to.tree];
   if (stored !== undefined && current !== undefined)
     for (const [group, newGroup] of match(stored.layout, current.layout, renames, renamed)) {
       const [was, is] = [stored.layout[group], current.layout[newGroup]];
       const roles = match(was.roles, is.roles, renames, renamed);
       newNames.set(was.name, is.name);
-      for (const [role, newRole] of roles)
-        newNames.set(`${was.name}/${was.roles[role].name}`, `${is.name}/${is.roles[newRole].name}`);
-      const places = matchPlaces(was, is, roles);
-      const clusters = current.clustersOf[newGroup];
-      for (const [nth, cluster] of stored.clustersOf[group].slice(0, clusters.length).entries()) {
-        rows.set(from.leadBase + cluster, to.leadBase + clusters[nth]);
-        for (const [place, newPlace] of places)
-          rows.set(
-            cluster * from.agentsPerCluster + place,
-            clusters[nth] * to.agentsPerCluster + newPlace,
-          );
+      const clusters = clustersByKey(stored, group);
+      const ofGroup = {
+        name: is.name,
+        count: is.clusters,
+        ...(is.isLive && { isLive: true as const }),
+      };
+      const matched = matchKeys(clusters, ofGroup).map(([cluster, nth]) => [
+        cluster,
+        current.clustersOf[newGroup][nth],
+      ]);
+      if (is.isLive && matched.length < clusters.length) crowded.add(`tree.${is.name}`);
+      for (const [cluster, newCluster] of matched)
+        rows.set(from.leadBase + cluster, to.leadBase + newCluster);
+      for (const [role, newRole] of roles) {
+        const target = is.roles[newRole];
+        newNames.set(`${was.name}/${was.roles[role].name}`, `${is.name}/${target.name}`);
+        const [place, newPlace] = [firstPlaceOf(was, role), firstPlaceOf(is, newRole)];
+        for (const [cluster, newCluster] of matched) {
+          const first = cluster * from.agentsPerCluster + place;
+          const agents = agentsByKey(stored, was.roles[role], first);
+          if (target.isLive && agents.length > target.count)
+            crowded.add(`tree.${is.name}.agents.${target.name}`);
+          for (const [row, nth] of matchKeys(agents, target))
+            rows.set(row, newCluster * to.agentsPerCluster + newPlace + nth);
+        }
       }
     }
-  const gone = rowsOfTree(stored).filter((row) => !rows.has(row));
-  return { from, to, rows, gone, renamed: [...renamed], newNames };
+  const gone = agentsOfTree(stored).filter((row) => !rows.has(row));
+  return { from, to, rows, gone, renamed: [...renamed], newNames, crowded: [...crowded] };
 }
 
-/** Pairs of a place in the stored group's clusters and the same agent's place in the current ones. */
-function matchPlaces(
-  stored: GroupLayout,
-  current: GroupLayout,
-  matchedRoles: readonly (readonly [number, number])[],
-): (readonly [number, number])[] {
-  const firstPlace = ({ roles }: GroupLayout, role: number): number =>
-    roles.slice(0, role).reduce((sum, { count }) => sum + count, 0);
-  return matchedRoles.flatMap(([role, newRole]) => {
-    const [first, newFirst] = [firstPlace(stored, role), firstPlace(current, newRole)];
-    const newPlaces = new Map(
-      keysOf(current.roles[newRole]).map((key, nth) => [key, newFirst + nth]),
-    );
-    return keysOf(stored.roles[role]).flatMap((key, nth) => {
-      const newPlace = newPlaces.get(key);
-      return newPlace === undefined ? [] : [[first + nth, newPlace] as const];
-    });
+/** A key, and the row of its agent or the index of its cluster. */
+type Keyed = readonly [key: string, index: number];
+
+function clustersByKey(tree: PlacedTree, group: number): Keyed[] {
+  return tree.clustersOf[group].flatMap((cluster, nth): Keyed[] => {
+    if (!tree.layout[group].isLive) return [[String(nth + 1), cluster]];
+    return tree.clusterNames[cluster] === "" ? [] : [[clusterKeyOf(tree, cluster), cluster]];
   });
+}
+
+/** The agents of a role in one cluster, whose rows begin at `first`. */
+function agentsByKey(tree: PlacedTree, role: RoleLayout, first: number): Keyed[] {
+  return keysOf(role).flatMap((key, nth): Keyed[] => {
+    const row = first + nth;
+    if (!role.isLive) return [[key, row]];
+    return hasAgentAt(tree, row) ? [[identityOf(tree, row).key, row]] : [];
+  });
+}
+
+/** Pairs of a stored index and its position among the places of `target`. It lacks those that have no place there. */
+function matchKeys(stored: readonly Keyed[], target: RoleLayout): (readonly [number, number])[] {
+  if (target.isLive) return stored.slice(0, target.count).map(([, index], nth) => [index, nth]);
+  const positions = new Map(keysOf(target).map((key, nth) => [key, nth]));
+  return stored.flatMap(([key, index]) => {
+    const nth = positions.get(key);
+    return nth === undefined ? [] : [[index, nth] as const];
+  });
+}
+
+function firstPlaceOf({ roles }: GroupLayout, role: number): number {
+  return roles.slice(0, role).reduce((sum, { count }) => sum + count, 0);
+}
+
+/** The rows of all agents and members, in the order of the tree's declaration. */
+function agentsOfTree(tree: PlacedTree | undefined): number[] {
+  if (tree === undefined) return [];
+  return tree.clustersOf.flatMap((clusters, group) =>
+    clusters.flatMap((cluster) =>
+      tree.roles[group]
+        .map((_, place) => cluster * tree.agentsPerCluster + place)
+        .filter((row) => hasAgentAt(tree, row)),
+    ),
+  );
 }
 
 /**
@@ -167,15 +219,17 @@ export function isRemoved(
   row: number,
   removed: ReadonlySet<string>,
 ): boolean {
-  const { group, cluster, role, key } = identityOf(from.tree as PlacedTree, row);
+  const { group, role, key } = identityOf(from.tree as PlacedTree, row);
+  const clusterKey = clusterKeyOf(from.tree as PlacedTree, Math.floor(row / from.agentsPerCluster));
   const keepsCluster = rows.has(from.leadBase + Math.floor(row / from.agentsPerCluster));
   const keepsRole = to.tree?.layout.some(({ roles }) => roles.some(({ name }) => name === role));
   if (removed.has(role) && (keepsCluster || keepsRole !== true)) return true;
   const spellings = (name: string, suffix: string): string[] =>
     suffix === "1" ? [name, `${name}-1`] : [`${name}-${suffix}`];
-  const clusters = spellings(group, String(cluster + 1));
+  const clusters = spellings(group, clusterKey);
   const agents = clusters.flatMap((each) => spellings(role, key).map((own) => `${each}/${own}`));
-  return [group, ...clusters, ...agents].some((name) => removed.has(name));
+  const short = roleAt(from.tree, row)?.isLive ? [`${role}-${key}`] : [];
+  return [group, ...clusters, ...agents, ...short].some((name) => removed.has(name));
 }
 
 /** The entries of `removed` that cover these agents, which are gone. */
@@ -189,8 +243,9 @@ export function removalsOf({ from, to, rows }: TreeMove, agents: readonly number
         const cluster = Math.floor(row / from.agentsPerCluster);
         if (rows.has(from.leadBase + cluster))
           return isCoarse || !roles.includes(role) ? role : addressOf(from, row);
-        const [first] = tree.clustersOf[tree.groupOf[cluster]];
-        return isCoarse || !rows.has(from.leadBase + first) ? group : tree.clusterNames[cluster];
+        const clusters = tree.clustersOf[tree.groupOf[cluster]];
+        const keepsGroup = clusters.some((each) => rows.has(from.leadBase + each));
+        return isCoarse || !keepsGroup ? group : tree.clusterNames[cluster];
       }),
     );
   const exact = entries(false);

@@ -4,10 +4,14 @@
  *     line: 3 clusters of { gateway: 1, pump: 2 }      sector-1            sector-2     sector-3
  *     office: 1 cluster of { reader: 1 }               line-1    office    line-2  –    line-3  –
  *
+ * A group or role with `max` is *live*: its places are vacant until `mesh.add` fills them. See `member-table.ts`.
+ *
  * All sectors have as many clusters as the fullest, and all clusters as many places as the largest. The rest is vacant.
  * The placement depends on nothing but the layout, and must not change between versions: stored data fits only one.
  */
+
 import type { ImpedanceClass } from "./impedance-class.ts";
+import { MemberTable } from "./member-table.ts";
 import { DEFAULT_SHAPE, type Shape } from "./shape.ts";
 
 /** The agents of one role in each cluster of a group. */
@@ -16,6 +20,8 @@ export interface RoleLayout {
   readonly count: number;
   /** One for each agent, in the order of their places. Absent if the agents are numbered. */
   readonly keys?: readonly string[];
+  /** Its `count` places are for members. */
+  readonly isLive?: true;
   /** Absent if none was declared. */
   readonly class?: ImpedanceClass;
 }
@@ -24,6 +30,8 @@ export interface RoleLayout {
 export interface GroupLayout {
   readonly name: string;
   readonly clusters: number;
+  /** Its clusters are places for members. */
+  readonly isLive?: true;
   readonly roles: readonly RoleLayout[];
 }
 
@@ -32,26 +40,34 @@ export type TreeLayout = readonly GroupLayout[];
 
 /** The names of a tree's places, as plain data for consoles. */
 export interface TreeNames {
-  /** By mesh-wide cluster index: its name, such as `line-7`; empty for a cluster outside the tree. */
+  /** By mesh-wide cluster index: its name, such as `line-7`; empty for a vacant cluster. */
   readonly clusterNames: readonly string[];
   /** By the same index: its group's index in the layout, or −1. */
   readonly groupOf: readonly number[];
-  /** By group, and by place in a cluster: the last part of the agent's name, such as `pump-2`. */
+  /** By group, and by place in a cluster: the last part of the agent's name, such as `pump-2`; empty in a live role. */
   readonly agentNames: readonly (readonly string[])[];
   /** The names of its groups and roles. */
   readonly parts: readonly string[];
 }
 
-/** A tree in the index space of its topology. */
-export interface PlacedTree extends TreeNames {
+/** What does not change about a tree's places while it runs. */
+export interface TreePlaces extends Omit<TreeNames, "clusterNames"> {
   readonly layout: TreeLayout;
   readonly agentsPerCluster: number;
   /** By group: the indices of its clusters, ascending. */
   readonly clustersOf: readonly (readonly number[])[];
   /** By group, and by place in a cluster: the agent's role. */
   readonly roles: readonly (readonly RoleLayout[])[];
+}
+
+/** A tree in the index space of its topology. */
+export interface PlacedTree extends TreePlaces, TreeNames {
   /** The index of each cluster, by name. */
   readonly clusterNamed: ReadonlyMap<string, number>;
+  /** The rows of the agents outside live places whose names were looked up. */
+  readonly foundRows: Map<string, number>;
+  /** Only if a group or a role is live. */
+  readonly members?: MemberTable | undefined;
 }
 
 /** Steps of this share of a range leave no large gap in it, however many there are. */
@@ -82,8 +98,9 @@ export function placeTree(layout: TreeLayout, shape: Shape): PlacedTree {
   const clustersOf = spread(layout).sectorsOf.map((ofGroup, group) =>
     ofGroup.map((sector, nth) => {
       const cluster = sector * clustersPerSector + used[sector]++;
-      clusterNames[cluster] = numbered(layout[group].name, nth, ofGroup.length);
       groupOf[cluster] = group;
+      if (layout[group].isLive) return cluster;
+      clusterNames[cluster] = numbered(layout[group].name, nth, ofGroup.length);
       clusterNamed.set(clusterNames[cluster], cluster);
       return cluster;
     }),
@@ -92,22 +109,52 @@ export function placeTree(layout: TreeLayout, shape: Shape): PlacedTree {
     layout.map(({ roles }) =>
       roles.flatMap((role) => Array.from({ length: role.count }, (_, nth) => of(role, nth))),
     );
-  const agentNames = byPlace(({ name, count, keys }, nth) =>
-    keys === undefined ? numbered(name, nth, count) : `${name}-${keys[nth]}`,
-  );
+  const agentNames = byPlace(({ name, count, keys, isLive }, nth) => {
+    if (isLive) return "";
+    return keys === undefined ? numbered(name, nth, count) : `${name}-${keys[nth]}`;
+  });
   const roles = byPlace((role) => role);
   const parts = [...new Set([...layout.map(({ name }) => name), ...roleNamesOf(layout)])];
+  const places = { layout, parts, agentsPerCluster, groupOf, agentNames, clustersOf, roles };
+  const foundRows = new Map<string, number>();
+  if (!hasLivePlaces(layout)) return { ...places, foundRows, clusterNames, clusterNamed };
+  const members = new MemberTable(places, clusterNames, clusterNamed);
   return {
-    layout,
-    parts,
-    agentsPerCluster,
-    clusterNames,
-    groupOf,
-    agentNames,
-    clustersOf,
-    roles,
-    clusterNamed,
+    ...places,
+    foundRows,
+    members,
+    get clusterNames() {
+      members.sync();
+      return clusterNames;
+    },
+    get clusterNamed() {
+      members.sync();
+      return clusterNamed;
+    },
   };
+}
+
+/** Whether a group or a role has `max`. */
+export function hasLivePlaces(layout: TreeLayout = []): boolean {
+  return layout.some(({ isLive, roles }) => isLive || roles.some((role) => role.isLive));
+}
+
+/** Whether a cluster is a place for a member. */
+export function isLiveCluster(tree: PlacedTree | undefined, cluster: number): boolean {
+  return tree?.layout[tree.groupOf[cluster]]?.isLive === true;
+}
+
+/** Whether an agent's row is a place for a member: one of a live role, or any in a live group. */
+export function isLiveRow(tree: PlacedTree | undefined, row: number): boolean {
+  const role = tree?.members && roleAt(tree, row);
+  if (tree === undefined || role === undefined) return false;
+  return role.isLive ?? isLiveCluster(tree, Math.floor(row / tree.agentsPerCluster));
+}
+
+/** Whether the tree has an agent in a row now. */
+export function hasAgentAt(tree: PlacedTree, row: number): boolean {
+  if (isLiveRow(tree, row)) return (tree.members as MemberTable).stampOf(row) > 0;
+  return roleAt(tree, row) !== undefined;
 }
 
 /** The part of a tree that a console needs. */
@@ -161,9 +208,10 @@ export function roleAt(tree: PlacedTree | undefined, row: number): RoleLayout | 
   return group < 0 ? undefined : tree.roles[group][row % tree.agentsPerCluster];
 }
 
-/** The name of the agent in a row, such as `line-7/pump-2`; undefined for a row outside the tree. */
+/** The name of the agent in a row, such as `line-7/pump-2`; undefined for a row outside the tree. A vacant place may have its last member's. */
 export function agentNameAt(tree: PlacedTree | undefined, row: number): string | undefined {
   if (tree === undefined || roleAt(tree, row) === undefined) return undefined;
+  if (isLiveRow(tree, row)) return tree.members?.nameAt(row);
   const cluster = Math.floor(row / tree.agentsPerCluster);
   const own = tree.agentNames[tree.groupOf[cluster]][row % tree.agentsPerCluster];
   return `${tree.clusterNames[cluster]}/${own}`;
@@ -174,17 +222,22 @@ export function rowOfAgentName(tree: PlacedTree, name: string): number {
   const slash = name.indexOf("/");
   const cluster = slash < 0 ? undefined : tree.clusterNamed.get(name.slice(0, slash));
   if (cluster === undefined) return -1;
-  const place = tree.agentNames[tree.groupOf[cluster]].indexOf(name.slice(slash + 1));
-  return place < 0 ? -1 : cluster * tree.agentsPerCluster + place;
+  const own = name.slice(slash + 1);
+  const member = tree.members?.rowIn(cluster, own) ?? -1;
+  if (member >= 0 || own === "") return member;
+  const place = tree.agentNames[tree.groupOf[cluster]].indexOf(own);
+  if (place < 0) return -1;
+  const row = cluster * tree.agentsPerCluster + place;
+  // Not under the caller's text, which may be a slice that keeps a long one in memory.
+  if (!isLiveCluster(tree, cluster)) tree.foundRows.set(agentNameAt(tree, row) as string, row);
+  return row;
 }
 
-/** The rows of all agents, in the order of their declaration: by group, cluster and place. */
+/** The rows of all agents outside live places, in the order of their declaration: by group, cluster and place. */
 export function rowsOfTree(tree: PlacedTree | undefined): number[] {
   if (tree === undefined) return [];
   return tree.clustersOf.flatMap((clusters, group) =>
-    clusters.flatMap((cluster) =>
-      tree.roles[group].map((_, place) => cluster * tree.agentsPerCluster + place),
-    ),
+    tree.layout[group].isLive ? [] : clusters.flatMap((cluster) => declaredRowsOf(tree, cluster)),
   );
 }
 
@@ -193,6 +246,14 @@ export function rowsOfRoleIn(tree: PlacedTree, cluster: number, role: string): n
   const roles = tree.roles[tree.groupOf[cluster]] ?? [];
   const first = cluster * tree.agentsPerCluster;
   return roles.flatMap(({ name }, place) => (name === role ? [first + place] : []));
+}
+
+/** The rows of a cluster that are in no live role, ascending. */
+export function declaredRowsOf(tree: PlacedTree, cluster: number): number[] {
+  const first = cluster * tree.agentsPerCluster;
+  return tree.roles[tree.groupOf[cluster]].flatMap(({ isLive }, place) =>
+    isLive ? [] : [first + place],
+  );
 }
 
 /** The rows of `cluster/role` or `group/role`, ascending; undefined if there are none. */
@@ -230,7 +291,7 @@ export function keysOf({ count, keys }: RoleLayout): readonly string[] {
   return keys ?? Array.from({ length: count }, (_, nth) => String(nth + 1));
 }
 
-/** The parts of an agent's name. `cluster` counts from 0, and `key` is as in {@link keysOf}. */
+/** The parts of an agent's name. `cluster` counts from 0, and `key` is as in {@link keysOf}, or a member's. */
 export interface AgentIdentity {
   readonly group: string;
   readonly cluster: number;
@@ -248,6 +309,13 @@ export function identityOf(tree: PlacedTree, row: number): AgentIdentity {
     group: tree.layout[group].name,
     cluster: tree.clustersOf[group].indexOf(cluster),
     role: role.name,
-    key: role.keys?.[nth] ?? String(nth + 1),
+    key: (role.isLive ? tree.members?.keyAt(row) : role.keys?.[nth]) ?? String(nth + 1),
   };
+}
+
+/** The key of a cluster: that of its member, or else its number. */
+export function clusterKeyOf(tree: PlacedTree, cluster: number): string {
+  if (!isLiveCluster(tree, cluster))
+    return String(1 + tree.clustersOf[tree.groupOf[cluster]].indexOf(cluster));
+  return (tree.members as MemberTable).keyAt(tree.groupOf.length * tree.agentsPerCluster + cluster);
 }

@@ -67,6 +67,7 @@ function mostRestoredBytes(cut: Cut, threadOf: Uint8Array): number {
     bySize.set(size, (bySize.get(size) ?? 0) + size);
   };
   for (const { agent, bytes } of cut.snapshots) add(agent, bytes.length);
+  for (const { agent, bytes } of cut.members?.records ?? []) add(agent, bytes.length);
   for (const { target, payload, firstName } of cut.messages) {
     const bytes = payload !== undefined && "bytes" in payload ? payload.bytes.length : 0;
     add(target, FRAME_BYTES + bytes + (firstName === undefined ? 0 : FIRST_NAME_BYTES));

@@ -1,12 +1,8 @@
 /** Checks the keys of a tree's roles. */
+
 import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { checkKey } from "../../api/mesh/key.ts";
 import { roleNamesOf, type TreeLayout } from "../../coordination/topology/tree.ts";
-
-/** Maximum characters of a key. */
-export const MAX_ROLE_KEY_LENGTH = 64;
-
-/** Other characters separate the parts of an address, the entries of a selection, or the words of a sentence. */
-const KEY = /^\w+(?:-\w+)*$/;
 
 /** A copy of the keys at `path` in the options. Throws InvalidOptionError for an invalid or repeated key. */
 export function readKeys(path: string, keys: unknown): string[] {
@@ -14,16 +10,13 @@ export function readKeys(path: string, keys: unknown): string[] {
     throw new InvalidOptionError(path, keys, 'a list of at least one key, such as ["p17", "p18"]');
   const seen = new Set<string>();
   for (const [nth, key] of keys.entries()) {
-    const refuse = (expected: string): Error =>
-      new InvalidOptionError(`${path}[${nth}]`, key, expected);
-    // YAML reads 007 as 7, so a number may not be the key that was written.
-    if (typeof key !== "string")
-      throw refuse('a key as text; write a number in quotes, as in "17"');
-    if (key.length > MAX_ROLE_KEY_LENGTH || !KEY.test(key))
-      throw refuse(
-        `a key of at most ${MAX_ROLE_KEY_LENGTH} characters: A to Z, a to z, digits and _, with single hyphens between them`,
+    checkKey(`${path}[${nth}]`, key);
+    if (seen.has(key))
+      throw new InvalidOptionError(
+        `${path}[${nth}]`,
+        key,
+        `each key once, but ${path}[${keys.indexOf(key)}] is the same`,
       );
-    if (seen.has(key)) throw refuse(`each key once, but ${path}[${keys.indexOf(key)}] is the same`);
     seen.add(key);
   }
   return [...seen];

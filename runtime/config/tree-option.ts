@@ -9,6 +9,7 @@ import { MAX_AGENTS, MAX_SHAPE } from "../../coordination/topology/shape.ts";
 import {
   clusterSizeOf,
   type GroupLayout,
+  hasLivePlaces,
   type RoleLayout,
   shapeOfTree,
   type TreeLayout,
@@ -27,13 +28,14 @@ const MAX_CLUSTERS = 1_000_000;
 const GROUP_FIELDS = [
   "agents",
   "clusters",
+  "max",
   "strategy",
   "restart",
   "intensity",
   "backoff",
   "whenExceeded",
 ];
-const ROLE_FIELDS = ["count", "keys", "class", "agent"];
+const ROLE_FIELDS = ["count", "keys", "max", "class", "agent"];
 
 /**
  * The options with the topology of their `tree`; unchanged without one, or if they have it already. Throws
@@ -49,6 +51,11 @@ export function withTree(options: MeshOptions): MeshOptions {
     throw new InvalidOptionError("topology", other, expected);
   }
   const layout = readTree(options.tree);
+  if (options.nodes !== undefined && hasLivePlaces(layout))
+    throw new InvalidOptionError("nodes", undefined, {
+      problem:
+        "a tree with max runs on a single node. Leave nodes out, declare the agents with keys, or use named agents",
+    });
   const roles = layout.flatMap((group) =>
     group.roles.map(({ name }) => ({
       group,
@@ -140,9 +147,22 @@ function readGroup(name: string, group: TreeGroup): GroupLayout {
   checkNotNested(name, group);
   checkFields(path, group, GROUP_FIELDS, "a group, such as { agents: { reader: 1 } }");
   checkEntries(`${path}.agents`, group.agents, "counts by role, such as { gateway: 1, pump: 9 }");
+  if (group.max !== undefined && group.clusters !== undefined)
+    throw new InvalidOptionError(
+      `${path}.clusters`,
+      group.clusters,
+      "no clusters, because mesh.add adds those of a group with max",
+    );
+  const size = group.max === undefined ? "clusters" : "max";
   const layout = {
     name,
-    clusters: checkWholeNumber(`${path}.clusters`, group.clusters ?? 1, 1, MAX_CLUSTERS),
+    clusters: checkWholeNumber(
+      `${path}.${size}`,
+      group.max === undefined ? (group.clusters ?? 1) : group.max,
+      1,
+      MAX_CLUSTERS,
+    ),
+    ...(size === "max" && { isLive: true as const }),
     roles: Object.entries(group.agents).map(([role, given]) =>
       readRole(`${path}.agents`, role, given),
     ),
@@ -185,19 +205,31 @@ function readRole(parent: string, name: string, given: TreeAgents): RoleLayout {
       role.count,
       "no count, because there is one agent for each key",
     );
+  const isLive = role.max === undefined ? undefined : (true as const);
+  const declared = (["count", "keys"] as const).find((field) => role[field] !== undefined);
+  if (isLive && declared !== undefined)
+    throw new InvalidOptionError(
+      `${path}.${declared}`,
+      role[declared],
+      `no ${declared}, because mesh.add adds the agents of a role with max`,
+    );
   const keys = role.keys === undefined ? undefined : readKeys(pathOf("keys"), role.keys);
-  const { count = keys?.length ?? 1, class: declared, agent } = role;
+  const {
+    count = isLive ? (role.max as number) : (keys?.length ?? 1),
+    class: chosen,
+    agent,
+  } = role;
   if (count > MAX_SHAPE.agentsPerCluster) throw tooLarge(path, count);
-  checkWholeNumber(pathOf("count"), count, 1, MAX_SHAPE.agentsPerCluster);
+  checkWholeNumber(pathOf(isLive ? "max" : "count"), count, 1, MAX_SHAPE.agentsPerCluster);
   const classes = IMPEDANCE_CLASSES.map((each) => each.name);
-  if (declared !== undefined && !classes.includes(declared))
-    throw new InvalidOptionError(`${path}.class`, declared, `one of ${classes.join(", ")}`);
+  if (chosen !== undefined && !classes.includes(chosen))
+    throw new InvalidOptionError(`${path}.class`, chosen, `one of ${classes.join(", ")}`);
   const usual = isRecord(agent) && "human" in agent ? "CLASS_F_HUMAN" : undefined;
-  return { name, count, ...defined({ keys, class: declared ?? usual }) };
+  return { name, count, ...defined({ keys, isLive, class: chosen ?? usual }) };
 }
 
 function tooLarge(path: string, count: number): InvalidOptionError {
-  const expected = `at most ${MAX_SHAPE.agentsPerCluster} agents in a cluster; for more, raise the group's clusters or add groups`;
+  const expected = `at most ${MAX_SHAPE.agentsPerCluster} agents in a cluster; for more, raise the group's clusters or max, or add groups`;
   return new InvalidOptionError(path, count, expected);
 }
 

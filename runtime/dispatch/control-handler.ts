@@ -43,6 +43,8 @@ function isOwnBusiness(request: Request, asker: number, topology: Topology): boo
   if (request.verb === "abort") return true;
   if (request.verb !== "watch" && request.verb !== "unwatch") return false;
   const watcher = rowOfRef(topology, request.watcher);
+  // A member ends its watches as it leaves.
+  if (watcher === topology.tree?.members?.formerRow) return true;
   // Between nodes, a child's request has the agent that the child belongs to as its sender.
   return watcher === asker || (watcher >= topology.spawnBase && asker < topology.agents);
 }
@@ -120,6 +122,12 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
       case "leave":
         for (let agent = request.from; agent < request.to; agent++) lifecycle.leave(agent);
         return {};
+      case "enroll":
+        return lifecycle.roster.enroll(target, request);
+      case "start-member":
+        return lifecycle.roster.start(target);
+      case "dismiss":
+        return lifecycle.roster.dismiss(target, request.ref);
       case "move-in":
         return adoptAgents(request);
       case "delivered":

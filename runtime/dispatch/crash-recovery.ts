@@ -74,7 +74,8 @@ export function recoverThread(dispatcher: Dispatcher, death: Death): ThreadRecov
   resetRows(dispatcher);
   abandonPredecessorLaters(dispatcher.thread);
   dispatcher.outbox.unsent.adopt(journal?.flush?.inherit(found.messages, outgoing) ?? outgoing);
-  checkpoints.adopt(statesOfTheLiving(dispatcher, found.checkpoints));
+  const states = dispatcher.lifecycle.roster.adopt(found.checkpoints);
+  checkpoints.adopt(statesOfTheLiving(dispatcher, states));
   dispatcher.lifecycle.startTells.setRecovered(messages, poison);
   return {
     redeliver() {

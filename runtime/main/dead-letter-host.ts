@@ -2,9 +2,10 @@ import type { DeadLetterHost } from "../../actors/inspection/dead-letters.ts";
 import type { FailedEvent } from "../../actors/inspection/event-letters.ts";
 import { MAX_FAILED_CALL_BYTES, MAX_FAILED_CALLS } from "../../actors/inspection/failed-calls.ts";
 import type { Incidents } from "../../actors/inspection/incidents.ts";
+import { nameOfMember } from "../../actors/inspection/member-letters.ts";
 import { bytesOf } from "../../actors/inspection/stored-letters.ts";
 import type { ConfirmReplay } from "../../actors/sending/write-ahead.ts";
-import { coordinatorOfName, isName } from "../../actors/thread/addresses.ts";
+import { addressIn, coordinatorOfName, isName } from "../../actors/thread/addresses.ts";
 import { HEADER_VERB, MESSAGE_VERB } from "../../actors/thread/names.ts";
 import type { Priority } from "../../api/actor/context.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
@@ -15,6 +16,8 @@ import type { DeadLetter } from "../../api/mesh/dead-letter-api.ts";
 import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
 import type { ActorAccess } from "../../api/mesh/mesh-services.ts";
 import { kindOfName } from "../../api/named/name.ts";
+import { senderRefOf } from "../../coordination/registry/child-ref.ts";
+import { isLiveRow } from "../../coordination/topology/tree.ts";
 import { frameOfLetter, markOfLetter } from "../../storage/journal/letter-entries.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
 import type { EventDelivery } from "./event-delivery.ts";
@@ -49,6 +52,12 @@ export function deadLetterHost(main: DeadLetterHostParts): DeadLetterHost {
     childNames: view.childNames,
     nowMs: () => dispatcher.ports.clock.nowMs(),
     isPaused: () => main.isPaused(),
+
+    senderOf(row: number, sequence: number): string {
+      const { topology, registry } = view;
+      if (!isLiveRow(topology.tree, row)) return addressIn(view, row);
+      return nameOfMember(topology, senderRefOf(topology, registry, row, sequence));
+    },
 
     async resend(
       { target: address, message: dead, priority }: DeadLetter,

@@ -26,6 +26,7 @@ export async function drain(
       journal?.isWaiting !== true &&
       !hasOpenLaters(dispatcher.view) &&
       !mainServices.operations.open.isClosing &&
+      mainServices.membership?.isBusy !== true &&
       systemClock.nowMs() > gathers.embargoEndMs &&
       statusReader.inFlight() === deferred();
     still = idle ? still + 1 : 0;

@@ -40,6 +40,7 @@ import type {
   PipelineResult,
   PipelineStage,
 } from "../../api/mesh/operation-api.ts";
+import type { Added } from "../../api/mesh/tree.ts";
 import type { BrowsedPage, BrowseQuery } from "../../api/named/browse.ts";
 import type { CallOptions, OneWayOptions } from "../../api/named/handle.ts";
 import type { FreezeOptions, FreezeResult, ThawResult } from "../../api/services/freeze-api.ts";
@@ -59,6 +60,7 @@ import type {
 import { indexOfAddress, withTreeName } from "../../coordination/topology/address.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 import type { NamedClient } from "../../named/client.ts";
+import type { Membership } from "../../supervisors/members/membership.ts";
 import { withNameCircuits } from "../../supervisors/safeguards/name-circuits.ts";
 import type { MainServices } from "./main-services.ts";
 import { checkEvent, checked, serviceOptions } from "./service-options.ts";
@@ -163,7 +165,7 @@ export abstract class MeshFacade {
     const { thread, view } = this.#mainServices.dispatcher;
     const row = resolve(thread, fromUser(this.topology, target));
     if (refOf(this.topology, view.registry, row) !== target)
-      throw new UnknownActorError(target, "the ref of a child that has not ended");
+      throw new UnknownActorError(target, "the ref of a child or a member that has not ended");
     return this.#services.actors.inspect(addressIn(view, row));
   }
 
@@ -403,6 +405,22 @@ export abstract class MeshFacade {
     );
   }
 
+  async add(part: string, key: string, args?: unknown): Promise<Added> {
+    return this.#membership.add(checkType("part", part, "string"), key, args);
+  }
+
+  async remove(name: string): Promise<boolean> {
+    return this.#membership.remove(checkType("name", name, "string"));
+  }
+
+  get #membership(): Membership {
+    const { membership } = this.#mainServices;
+    if (membership !== undefined) return membership;
+    throw new InvalidOptionError("tree", undefined, {
+      problem: "members need a group or a role with max, such as sensor: { max: 200 }",
+    });
+  }
+
   ref(address: string): ActorRef {
     const { thread, view } = this.#mainServices.dispatcher;
     // A program may pass a ref, such as one of `select`.
@@ -418,6 +436,8 @@ export abstract class MeshFacade {
     const row = withoutTag(this.topology, fromUser(this.topology, checkType("ref", ref, "number")));
     if (!(Number.isInteger(row) && row >= 0 && row < this.topology.rows))
       throw new UnknownActorError(ref, "a ref of this mesh");
+    if (row === this.topology.tree?.members?.formerRow)
+      throw new UnknownActorError(ref, "the ref of a member that has not been removed");
     return addressIn(this.#mainServices.dispatcher.view, row);
   }
 

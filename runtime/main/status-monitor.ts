@@ -77,7 +77,8 @@ export function statusMonitor(main: StatusMonitorParts): StatusMonitor {
       const state = main.state();
       const { agents, messages } = statusReader.read(state, main.stats());
       // A free row is capacity. Otherwise one quarantined agent would be an outage while few others are loaded.
-      const free = countFreeNamedRows(thread.view);
+      // A tree that has no members yet is available too.
+      const free = countFreeNamedRows(thread.view) || Number(agents.total === 0);
       // But no free row stands in for a device, a service or a fixed agent.
       const unreachable =
         agents.offline > 0

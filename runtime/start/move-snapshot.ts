@@ -3,6 +3,7 @@
 import type { Cut } from "../../api/mesh/cut.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import type { TreeChanges } from "../../api/mesh/tree.ts";
+import { topologyWithMembers } from "../../coordination/topology/stored-members.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 import { planMove } from "../../coordination/topology/tree-move.ts";
 import { HELD, SKIPPED } from "../../mailbox/journal-entry.ts";
@@ -49,7 +50,8 @@ export function snapshotToMove(
   { topology: to, predictor, renamed, hasAct }: NextRelease,
   dateMs: number,
 ): Cut {
-  const { rows } = planMove(from, to, renamed);
+  const cut = cutOfJournal(recovered, predictor, dateMs);
+  const { rows } = planMove(topologyWithMembers(cut), to, renamed);
   // An agent without an `act` has acted when it is READY.
   const isAct = ([row, outcome]: [number, number]): boolean =>
     outcome === HELD ? rows.has(row) && !hasAct(rows.get(row) as number) : outcome !== SKIPPED;
@@ -69,5 +71,5 @@ export function snapshotToMove(
   const agenda = Array.from(byKey.values(), (item) =>
     Buffer.from(encodeItem(item)).toString("base64"),
   );
-  return { ...cutOfJournal(recovered, predictor, dateMs), routes, agenda };
+  return { ...cut, routes, agenda };
 }

@@ -10,7 +10,7 @@ import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { statesAtStart } from "../../coordination/registry/agent-state.ts";
 import { listAgents, numericAddressOf } from "../../coordination/topology/address.ts";
-import { createTopology } from "../../coordination/topology/topology.ts";
+import { topologyWithMembers } from "../../coordination/topology/stored-members.ts";
 import { hasSameNames, type TreeMove } from "../../coordination/topology/tree-move.ts";
 import type { AgentStore } from "../../named/stores/store.ts";
 import { systemClock } from "../../platform/clock.ts";
@@ -89,7 +89,7 @@ export function moveDirectory(
 }
 
 async function backUp(dataDir: string, cut: Cut, store: AgentStore | undefined): Promise<string> {
-  const topology = createTopology(cut.topology);
+  const topology = topologyWithMembers(cut);
   // With this column, every release checks the backup's tree when it starts from it.
   const state = statesAtStart(topology);
   const stored = await store?.dump();

@@ -1,4 +1,5 @@
 import { cutEventAt } from "../../actors/events/event-frame.ts";
+import { ownerStampAt } from "../../actors/messaging/owner-stamp.ts";
 import { compareSequences } from "../../actors/thread/epoch-ids.ts";
 import {
   type MeshPlan,
@@ -25,6 +26,7 @@ import {
   type Registry,
   rowsInUse,
 } from "../../coordination/registry/registry.ts";
+import { isRecordSubject } from "../../coordination/topology/member-record.ts";
 import { defaultSpawnCapacity } from "../../coordination/topology/spawn-capacity.ts";
 import {
   BASE_SPAWN_CAPACITY,
@@ -33,6 +35,7 @@ import {
   type Topology,
   topologySize,
 } from "../../coordination/topology/topology.ts";
+import { isLiveRow } from "../../coordination/topology/tree.ts";
 import { type ActorResource, resourceIn } from "../../mailbox/actor-resource.ts";
 import type { Custody } from "../../mailbox/custody.ts";
 import { readCounts } from "../../mailbox/cycle-counters.ts";
@@ -63,6 +66,7 @@ import { openPredictor } from "../../operations/sector/lead-times.ts";
 import { SectorOperation } from "../../operations/sector/sector-operation.ts";
 import { PROGRESS_MAPS } from "../../operations/sector/sector-progress.ts";
 import { COUNTERS, cutCounts } from "./cut-counts.ts";
+import { withMembers } from "./cut-members.ts";
 import { withChildRows } from "./cut-rows.ts";
 
 /** Registry columns left out of a cut: transient values, and those derived from behaviors or options. */
@@ -125,7 +129,7 @@ export function takeCut(
   const dropped = messages.length - kept.length;
   const { classes } = plan.topology;
   const spawnCapacity = storedSpawnCapacity(plan, view);
-  return withChildRows({
+  const cut = withChildRows({
     version: CUT_VERSION,
     takenMs,
     topology: {
@@ -135,7 +139,9 @@ export function takeCut(
     },
     epoch: highestEpoch(plan.memory.control, plan.threads, 0),
     shapes: view.shapes.read(),
-    snapshots: snapshots.sort((a, b) => a.agent - b.agent),
+    snapshots: snapshots
+      .filter(({ agent }) => !isRecordSubject(agent))
+      .sort((a, b) => a.agent - b.agent),
     messages: kept,
     ...(deadLetters.length > 0 && { deadLetters }),
     ...(into.events.length > 0 && { events: into.events }),
@@ -149,6 +155,7 @@ export function takeCut(
     guards,
     counts: { ...totals, inFlight: totals.inFlight - dropped, expired: totals.expired + dropped },
   });
+  return withMembers(cut, view.topology, snapshots);
 }
 
 /**
@@ -201,7 +208,7 @@ function readThread(thread: number, into: Collected): void {
     into.events.push(cutEventAt(custody, at, takenMs));
   for (const [agent, slot] of found.checkpoints) {
     // A child that cannot be recreated needs no state.
-    if (agent >= topology.spawnBase && !children.has(agent)) continue;
+    if (agent >= topology.spawnBase && !children.has(agent) && !isRecordSubject(agent)) continue;
     into.snapshots.push({ agent, bytes: custody.snapshotIn(slot).slice() });
   }
   for (const entry of overflow.survey(committed, found).messages) {
@@ -214,7 +221,7 @@ function readThread(thread: number, into: Collected): void {
       continue;
     }
     const [memory, slot] = isOverflowed(entry) ? [overflow.read(entry), 0] : [custody, entry];
-    const message = readMessage(memory, slot + SLOT_FRAME, topology.orchestrator, takenMs);
+    const message = readMessage(memory, slot + SLOT_FRAME, topology, takenMs);
     // The origin that a marked tell gets at its flush.
     const origin = message.origin === 0 && { origin: originOf(plan.journal?.run ?? 0, thread) };
     into.belongings.push(...broughtNotesAt(memory, slot + SLOT_FRAME));
@@ -229,7 +236,7 @@ function readLanes(thread: number, into: Collected): void {
     ring.peek((word) => {
       const kind = Frame.kind(ring.words, word);
       if (kind === FrameKind.TELL || kind === FrameKind.ASK || kind === FrameKind.SIGNAL)
-        into.messages.push(readMessage(ring, word, topology.orchestrator, takenMs));
+        into.messages.push(readMessage(ring, word, topology, takenMs));
       else if (kind === FrameKind.OPERATION) into.operations.push(readFrame(ring, word, topology));
     });
   }
@@ -243,28 +250,30 @@ function readOutgoing(thread: number, { plan, view, takenMs, messages }: Collect
   // Custody has only events and replies, and the callers that wait for them are not in the cut.
   for (const ref of overflow.survey(committed, { messages: [], outgoing: [] }).outgoing)
     if (overflow.ownerOf(ref) !== FOR_JOURNAL)
-      messages.push(readMessage(overflow.read(ref), SLOT_FRAME, topology.orchestrator, takenMs));
+      messages.push(readMessage(overflow.read(ref), SLOT_FRAME, topology, takenMs));
 }
 
 /** Views of a custody or a ring. */
 type Memory = Pick<Custody, "words" | "doubles" | "bytes">;
 
-function readMessage(memory: Memory, at: number, outside: number, takenMs: number): CutMessage {
+function readMessage(memory: Memory, at: number, topology: Topology, takenMs: number): CutMessage {
   const { words, doubles } = memory;
   const firstName = broughtNameAt(memory, at);
   const type = Frame.type(words, at);
   const flags = frameFlags(type);
   const sender = Frame.source(words, at);
+  const isForMember = isLiveRow(topology.tree, Frame.target(words, at));
   const deadlineMs = Frame.deadlineMs(doubles, at);
   return {
     kind: kindName(frameKind(type)),
     target: Frame.target(words, at),
-    sender: sender === outside ? -1 : sender,
+    sender: sender === topology.orchestrator ? -1 : sender,
     priority: framePriority(type),
     sequence: Frame.sequence(doubles, at),
     createdMs: Frame.createdMs(doubles, at),
     leftMs: deadlineMs === 0 ? Number.POSITIVE_INFINITY : deadlineMs - takenMs,
     payload: readPayload(words, at),
+    ...(isForMember && { stamp: ownerStampAt(words, doubles, at) }),
     redelivered: (flags & FrameFlag.REDELIVERED) !== 0,
     deaths: 0,
     ...(firstName !== undefined && { firstName }),

@@ -10,6 +10,13 @@ import {
   checkCut,
 } from "../../api/mesh/cut.ts";
 import type { ArrivalShare } from "../../coordination/prediction/arrival-move.ts";
+import { defined } from "../../coordination/primitives/values.ts";
+import {
+  isRecordSubject,
+  membersAmong,
+  snapshotsOfMembers,
+} from "../../coordination/topology/member-record.ts";
+import { hasLivePlaces } from "../../coordination/topology/tree.ts";
 import {
   type ActorResource,
   type ResourceRow,
@@ -48,6 +55,8 @@ const VERSION_WITH_REFS = 3;
 const VERSION_WITH_KEYS = 4;
 /** The same layout, with events before its messages, or their dead letters. Releases that would lose those do not read it. */
 const VERSION_WITH_EVENTS = 5;
+/** The same layout, with members' records among its snapshots, or their refs. Releases that would lose those do not read it. */
+const VERSION_WITH_MEMBERS = 6;
 const DIGEST_AT = 32;
 const SIGNATURE_AT = 64;
 const HEADER_BYTES = 128;
@@ -88,7 +97,7 @@ const KINDS: readonly CutMessageKind[] = ["tell", "ask", "signal"];
 const PayloadForm = { NOTHING: 0, NUMBER: 1, BYTES: 2 } as const;
 
 /** The JSON in section `about`: everything except the large lists. */
-type About = Omit<Cut, SectionName | "deadLetters" | "events"> & {
+type About = Omit<Cut, SectionName | "deadLetters" | "events" | "members"> & {
   /** The size of the events at the beginning of the section `messages`, bytes. */
   readonly eventBytes?: number;
   /** Here and not in a section, so that the list of sections stays that of the first format. */
@@ -159,11 +168,13 @@ export function decodeCut(bytes: Buffer, stored?: StoredSection): Cut {
   const messages = sections.messages.subarray(eventBytes);
   const { registry, arrivals } = about;
   const sized = arrivals.shares.map((share) => [share, share.bytes] as const);
+  const snapshots = decodeList("snapshots", sections.snapshots, SNAPSHOT_BYTES, decodeSnapshot);
   const cut: Cut = {
     ...about,
     ...(deadLetters !== undefined && { deadLetters: deadLetters.map(readLetter) }),
     ...(sections.stored !== undefined && { stored: stored?.chunks ?? [sections.stored] }),
-    snapshots: decodeList("snapshots", sections.snapshots, SNAPSHOT_BYTES, decodeSnapshot),
+    snapshots: snapshots.filter(({ agent }) => !isRecordSubject(agent)),
+    ...defined({ members: membersAmong(snapshots) }),
     ...(eventBytes > 0 && { events: decodeList("messages", events, EVENT_BYTES, decodeEvent) }),
     messages: decodeList("messages", messages, MESSAGE_BYTES, decodeMessage, (at) =>
       bytesBehind(messages[at + 3]),
@@ -192,7 +203,10 @@ const withData =
 
 const ENCODERS: Readonly<Record<SectionName, (cut: Cut) => readonly Uint8Array[]>> = {
   about: (cut) => [encodeAbout(cut)],
-  snapshots: (cut) => [encodeList(cut.snapshots, withData(SNAPSHOT_BYTES), encodeSnapshot)],
+  snapshots: (cut) =>
+    [cut.snapshots, snapshotsOfMembers(cut.members)].map((list) =>
+      encodeList(list, withData(SNAPSHOT_BYTES), encodeSnapshot),
+    ),
   messages: (cut) => [
     encodeList(cut.events ?? [], withData(EVENT_BYTES), encodeEvent),
     encodeList(cut.messages, messageBytes, encodeMessage),
@@ -206,7 +220,14 @@ const ENCODERS: Readonly<Record<SectionName, (cut: Cut) => readonly Uint8Array[]
 };
 
 function encodeAbout(cut: Cut): Buffer {
-  const { snapshots: _1, messages: _2, belongings: _3, operations: _4, ...others } = cut;
+  const {
+    snapshots: _1,
+    messages: _2,
+    belongings: _3,
+    operations: _4,
+    members: _7,
+    ...others
+  } = cut;
   const { gathers: _5, stored: _6, registry, arrivals, deadLetters, events = [], ...rest } = others;
   const eventBytes = events.reduce((sum, { bytes }) => sum + EVENT_BYTES + bytes.length, 0);
   const about: About = {
@@ -362,10 +383,10 @@ function readTable(bytes: Buffer, stored: StoredSection | undefined): Sections {
   if (bytes.length < HEADER_BYTES || !isCut(bytes))
     throw new CutError("header", "this is not a frozen mesh");
   const version = bytes.readUInt32LE(8);
-  if (version < CUT_FILE_VERSION || version > VERSION_WITH_EVENTS)
+  if (version < CUT_FILE_VERSION || version > VERSION_WITH_MEMBERS)
     throw new CutError(
       "header",
-      `layout: expected ${CUT_FILE_VERSION} to ${VERSION_WITH_EVENTS}, got ${version}: it was written by another version of mesh-30k`,
+      `layout: expected ${CUT_FILE_VERSION} to ${VERSION_WITH_MEMBERS}, got ${version}: it was written by another version of mesh-30k`,
     );
   const count = bytes.readUInt32LE(12);
   if (count !== MIN_SECTIONS && count !== SECTIONS.length)
@@ -560,6 +581,7 @@ function digestOf(pieces: readonly Uint8Array[]): Buffer {
 
 /** The lowest version of the layout that describes this snapshot. */
 function versionOf({ topology: { tree = [], refs }, events = [], deadLetters = [] }: Cut): number {
+  if (hasLivePlaces(tree) || refs?.lastMember !== undefined) return VERSION_WITH_MEMBERS;
   if (events.length > 0 || deadLetters.some(({ reason }) => reason === "listener-failed"))
     return VERSION_WITH_EVENTS;
   const hasKeys =

@@ -4,7 +4,8 @@ import { AGENT_STATES } from "../../coordination/registry/agent-state.ts";
 import { REGISTRY_LAYOUT } from "../../coordination/registry/registry.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import { withSpawnCapacity } from "../../coordination/topology/spawn-capacity.ts";
-import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
+import { topologyWithMembers } from "../../coordination/topology/stored-members.ts";
+import { isOccupiedAtStart, type Topology } from "../../coordination/topology/topology.ts";
 import type { ActorResource } from "../../mailbox/actor-resource.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 
@@ -51,8 +52,8 @@ export interface MessageChange {
 
 /** Compares two cuts. Throws RangeError when their topologies differ. */
 export function diffCuts(first: Cut, second: Cut, limit: number = 100): CutDiff {
-  const own = createTopology(first.topology);
-  const other = createTopology(second.topology);
+  const own = topologyWithMembers(first);
+  const other = topologyWithMembers(second);
   const topology = withSpawnCapacity(own, Math.max(own.spawnCapacity, other.spawnCapacity));
   for (const field of ["sectors", "clustersPerSector", "agentsPerCluster"] as const) {
     if (topology[field] !== other[field])
@@ -62,7 +63,7 @@ export function diffCuts(first: Cut, second: Cut, limit: number = 100): CutDiff 
   }
   return {
     takenMs: [first.takenMs, second.takenMs],
-    agents: diffAgents(topology, first, second, limit),
+    agents: diffAgents(topology, other, first, second, limit),
     messages: diffMessages(topology, first, second, limit),
     belongings: diffResources(first, second),
     estimates: diffEstimates(topology, first, second),
@@ -71,7 +72,14 @@ export function diffCuts(first: Cut, second: Cut, limit: number = 100): CutDiff 
   };
 }
 
-function diffAgents(topology: Topology, first: Cut, second: Cut, limit: number): CutDiff["agents"] {
+/** `later` is the topology of the second cut, which may have other members. */
+function diffAgents(
+  topology: Topology,
+  later: Topology,
+  first: Cut,
+  second: Cut,
+  limit: number,
+): CutDiff["agents"] {
   const before = snapshotsOf(first);
   const after = snapshotsOf(second);
   const counts = { added: 0, lost: 0, changed: 0, moved: 0 };
@@ -85,7 +93,11 @@ function diffAgents(topology: Topology, first: Cut, second: Cut, limit: number):
     if (change === undefined) continue;
     counts[change]++;
     if (changes.length >= limit) continue;
-    changes.push({ address: addressOf(topology, agent), change, ...(from !== to && { from, to }) });
+    const address = addressOf(
+      isOccupiedAtStart(topology, agent) || agent >= later.agents ? topology : later,
+      agent,
+    );
+    changes.push({ address, change, ...(from !== to && { from, to }) });
   }
   return { counts, changes };
 }

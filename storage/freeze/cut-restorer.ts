@@ -20,11 +20,13 @@ import { moveArrivals } from "../../coordination/prediction/arrival-move.ts";
 import { NOT_STARTED } from "../../coordination/registry/agent-state.ts";
 import { applyPriors } from "../../coordination/registry/profile.ts";
 import { REGISTRY_COLUMNS, type Registry, useRows } from "../../coordination/registry/registry.ts";
+import { RECORD_SUBJECTS } from "../../coordination/topology/member-record.ts";
 import {
   createTopology,
   type Topology,
   topologySize,
 } from "../../coordination/topology/topology.ts";
+import { isLiveRow } from "../../coordination/topology/tree.ts";
 import {
   describeMovedAgent,
   describeTreeChanges,
@@ -52,6 +54,7 @@ import { ShapeTable } from "../../mailbox/values/shapes.ts";
 import { openPredictor } from "../../operations/sector/lead-times.ts";
 import { carriedOperations } from "./carried-operations.ts";
 import { COUNTERS, countsOfHeld } from "./cut-counts.ts";
+import { restoreMembers } from "./cut-members.ts";
 import { ownerOf, spawnRowsNeeded } from "./cut-rows.ts";
 
 /** Share of the custody not used by states that restored messages fill. The others go to the overflow. */
@@ -121,24 +124,19 @@ export function restoreCut(
   )
     throw new CutError("shapes", `${cut.shapes.length} shapes do not fit into their table`);
   restoreRegistry(view.registry, cut, view.topology.spawnBase);
+  restoreMembers(view.topology, view.registry, cut);
   if (cut.arrivals.kind === plan.predictor) restoreArrivals(plan, view, cut);
   const threads = plan.memory.custody.map((_, thread) => openMessages(plan, thread, view.topology));
   const custodies = threads.map(({ custody }) => custody);
-  for (const { agent, bytes } of cut.snapshots) {
-    checkPayload(plan, "snapshots", bytes.length);
-    const custody = custodies[view.placement[agent]];
-    const slot = allocate(custody, bytes.length);
-    custody.describe(slot, agent, -1, 0);
-    custody.words[slot + SLOT_AUX] = bytes.length;
-    custody.snapshotIn(slot).set(bytes);
-    custody.stamp(slot, SlotState.CHECKPOINT, 0);
-  }
+  for (const { agent, bytes } of cut.snapshots)
+    restoreSnapshot(plan, custodies[view.placement[agent]], agent, bytes);
+  for (const { agent, bytes } of cut.members?.records ?? [])
+    restoreSnapshot(plan, custodies[view.placement[agent]], RECORD_SUBJECTS + agent, bytes);
   const stateWords = custodies.map((custody) => custody.usedBytes / 4);
   for (const resource of cut.belongings) {
     const slot = keepResource(custodies[view.placement[ownerOf(resource)]], resource, 0);
     if (slot === FULL) throw noRoom(custodies[0].bytes.length);
   }
-  const outside = view.topology.orchestrator;
   // Recovery looks for the message of an open turn in custody.
   const open = new Set(
     cut.belongings.flatMap((one) => (one.kind === "sent" ? [one.sequence] : [])),
@@ -152,7 +150,7 @@ export function restoreCut(
       const { target } = message;
       const thread = view.placement[target];
       const { custody, overflow } = threads[thread];
-      const slot = restoreMessage(plan, custody, message, outside, nowMs, isShared);
+      const slot = restoreMessage(plan, custody, message, view.topology, nowMs, isShared);
       messages++;
       const bytes = Frame.length(custody.words, slot + SLOT_FRAME);
       const isNext =
@@ -165,6 +163,20 @@ export function restoreCut(
         throw noOverflow(view.gauge.limitBytes, overflow.fault);
     }
   restoreCounts(plan, cut, messages, carriedOperations(cut, view.topology).parts);
+}
+
+function restoreSnapshot(
+  plan: MeshPlan,
+  custody: Custody,
+  subject: number,
+  bytes: Uint8Array,
+): void {
+  checkPayload(plan, "snapshots", bytes.length);
+  const slot = allocate(custody, bytes.length);
+  custody.describe(slot, subject, -1, 0);
+  custody.words[slot + SLOT_AUX] = bytes.length;
+  custody.snapshotIn(slot).set(bytes);
+  custody.stamp(slot, SlotState.CHECKPOINT, 0);
 }
 
 function checkTopology(plan: MeshPlan, cut: Cut): void {
@@ -282,7 +294,7 @@ function restoreMessage(
   plan: MeshPlan,
   custody: Custody,
   message: CutMessage,
-  outside: number,
+  { orchestrator: outside, tree }: Topology,
   nowMs: number,
   isShared: boolean,
 ): number {
@@ -302,6 +314,8 @@ function restoreMessage(
     (payload === undefined ? FrameFlag.NOTHING : bytes === undefined ? FrameFlag.NUMBER : 0) |
     (message.redelivered ? FrameFlag.REDELIVERED : 0) |
     (origin !== undefined ? FrameFlag.DURABLE : 0);
+  const isForMember = isLiveRow(tree, target) || target === tree?.members?.formerRow;
+  const stamp = isForMember ? message.stamp || (tree?.members?.stampFor(target) as number) : 0;
   const header: Header = {
     kind: KINDS[message.kind],
     priority,
@@ -313,7 +327,7 @@ function restoreMessage(
     sequence: message.sequence,
     createdMs: message.createdMs,
     deadlineMs: message.leftMs === Number.POSITIVE_INFINITY ? 0 : nowMs + message.leftMs,
-    release: payload !== undefined && "number" in payload ? payload.number : 0,
+    release: payload !== undefined && "number" in payload ? payload.number : stamp,
     payload: length,
     hash: heldMs > 0 ? embargoUntil(nowMs + heldMs) : NO_EMBARGO,
   };

@@ -2,6 +2,8 @@
 
 import { CUT_VERSION, type Cut, type CutDeadLetter, type CutMessage } from "../../api/mesh/cut.ts";
 import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
+import { defined } from "../../coordination/primitives/values.ts";
+import { membersAmong } from "../../coordination/topology/member-record.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import type { SentResource } from "../../mailbox/actor-resource.ts";
 import { operationTurnOf } from "../../mailbox/journal-entry.ts";
@@ -66,16 +68,18 @@ export function resumedCut(
       yield Object.assign(message, { sender, leftMs }, held, name);
     }
   }
+  const snapshots = Array.from(live.states, ([agent, { value }]) => ({
+    agent,
+    bytes: value as Uint8Array,
+  }));
   const cut = withChildRows({
     version: CUT_VERSION,
     takenMs: nowMs,
     topology,
     epoch,
     shapes,
-    snapshots: [...live.states]
-      .filter(([agent]) => agent < agents)
-      .sort(([a], [b]) => a - b)
-      .map(([agent, { value }]) => ({ agent, bytes: value as Uint8Array })),
+    snapshots: snapshots.filter(({ agent }) => agent < agents).sort((a, b) => a.agent - b.agent),
+    ...defined({ members: membersAmong(snapshots) }),
     messages: [],
     deadLetters: [...deadLettersOf(live), ...ofChildren],
     belongings: sendsOf(live).filter(({ agent }) => agent < agents),
@@ -111,11 +115,12 @@ function letterOf(
   reason: CutDeadLetter["reason"],
   atMs: number,
 ): CutDeadLetter {
-  const { origin, sequence, target, sender, priority, payload: stored } = message;
+  const { origin, sequence, target, sender, priority, stamp, payload: stored } = message;
   // A letter is kept after the start, when its segment may be gone.
   const payload =
     stored !== undefined && "bytes" in stored ? { bytes: new Uint8Array(stored.bytes) } : stored;
-  return { origin: origin as number, sequence, reason, atMs, target, sender, priority, payload };
+  const letter = { sequence, reason, atMs, target, sender, priority, payload };
+  return { origin: origin as number, ...letter, ...defined({ stamp }) };
 }
 
 /** The send records of unfinished turns. */

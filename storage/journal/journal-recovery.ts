@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { cutEventAt } from "../../actors/events/event-frame.ts";
+import { ownerStampAt } from "../../actors/messaging/owner-stamp.ts";
 import { epochCovering, resumedEpoch } from "../../actors/thread/epoch-ids.ts";
 import { StoreProgress } from "../../actors/thread/store-progress.ts";
 import { MeshError } from "../../api/actor/errors.ts";
@@ -230,6 +231,7 @@ export function messageAt(
 ): CutMessage {
   const { words, doubles } = memory;
   const firstName = broughtNameAt(memory, word);
+  const stamp = ownerStampAt(words, doubles, word);
   const message: CutMessage = {
     kind: "tell",
     target: Frame.target(words, word),
@@ -240,6 +242,7 @@ export function messageAt(
     // An absolute deadline here. The caller converts it to the time left once it knows the reference time.
     leftMs: Frame.deadlineMs(doubles, word) || Number.POSITIVE_INFINITY,
     payload: readPayload(words, word, payloadAt),
+    ...(stamp !== 0 && { stamp }),
     redelivered: true,
     deaths: 0,
     origin: Frame.operation(doubles, word),

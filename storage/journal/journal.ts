@@ -182,6 +182,7 @@ export class MeshJournal implements Journal {
   readonly #inherits: boolean;
   /** That cut's dead letters. With several nodes this is empty: one node takes them once it has been chosen. */
   #inheritedLetters: readonly CutDeadLetter[] = [];
+  readonly #lastMemberRef: number | undefined;
   #worker: Worker | undefined;
   #alarm: JournalAlarm | undefined;
   #writeRate: WriteRate | undefined;
@@ -261,6 +262,7 @@ export class MeshJournal implements Journal {
     const { id, run } = this.#mesh;
     this.#inherits = this.cut === undefined && options.from !== undefined;
     if (options.nodes === undefined) this.#inheritedLetters = options.from?.deadLetters ?? [];
+    this.#lastMemberRef = options.from?.members?.lastRef;
     const ringBytes = journalRingBytes(settings);
     this.plan = {
       run: id + run,
@@ -327,7 +329,7 @@ export class MeshJournal implements Journal {
     this.backlog = [];
     const inherited = this.#inherits
       ? [
-          ...inheritedEntries(plan),
+          ...inheritedEntries(plan, this.#lastMemberRef),
           ...this.#inheritedLetters.flatMap(entriesOfLetter),
           ...eventEntries(this.events, systemClock.nowMs()),
         ]

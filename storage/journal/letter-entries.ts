@@ -40,7 +40,7 @@ export function frameOfMessage(message: Framed, deadlineMs: number): Uint8Array 
     sequence,
     createdMs,
     deadlineMs,
-    release: payload !== undefined && "number" in payload ? payload.number : 0,
+    release: payload !== undefined && "number" in payload ? payload.number : (message.stamp ?? 0),
     payload: length,
     hash: 0,
   });

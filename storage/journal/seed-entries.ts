@@ -1,6 +1,11 @@
 import { frameOfEvent } from "../../actors/events/event-frame.ts";
 import { type MeshPlan, openMessages } from "../../actors/thread/memory.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
+import {
+  encodeRemoved,
+  isRecordSubject,
+  LAST_REF_SUBJECT,
+} from "../../coordination/topology/member-record.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import { resourceIn, type SentResource } from "../../mailbox/actor-resource.ts";
 import { FrameFlag, frameFlags } from "../../mailbox/frame.ts";
@@ -24,20 +29,22 @@ import type { StoredEvent } from "./journal-recovery.ts";
 type DurableNames = Map<string, readonly [origin: number, sequence: number]>;
 
 /**
- * Converts the starting cut into entries for the mesh's own journal, which does not have them yet: agent states,
+ * Converts the starting cut into entries for the mesh's own journal, which does not have them yet: agent states, members,
  * durable messages, and the send records of those messages' turns. Call it before any worker starts. With several
  * nodes, each journals all states now, and messages when their sector starts there.
  */
-export function inheritedEntries(plan: MeshPlan): Uint8Array[] {
+export function inheritedEntries(plan: MeshPlan, lastMemberRef: number | undefined): Uint8Array[] {
   const topology = createTopology(plan.topology);
   const { agents } = topology;
-  const entries: Uint8Array[] = [];
+  const entries =
+    lastMemberRef === undefined ? [] : [stateEntry(LAST_REF_SUBJECT, encodeRemoved(lastMemberRef))];
   for (let thread = 0; thread < plan.threads; thread++) {
     const { custody, overflow } = openMessages(plan, thread, topology);
     const found = custody.survey(0);
     const { checkpoints, belongings } = found;
     for (const [agent, slot] of checkpoints)
-      if (agent < agents) entries.push(stateEntry(agent, custody.snapshotIn(slot)));
+      if (agent < agents || isRecordSubject(agent))
+        entries.push(stateEntry(agent, custody.snapshotIn(slot)));
     const names: DurableNames = new Map();
     for (const entry of overflow.survey(0, found).messages) {
       const flags = frameFlags(overflow.typeOf(entry));

@@ -2,6 +2,7 @@ import type { Checkpoints } from "../../actors/cell/checkpoints.ts";
 import type { FlushHooks } from "../../actors/hooks.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { needsCopy } from "../../actors/thread/journal-memory.ts";
+import { RECORD_SUBJECTS } from "../../coordination/topology/member-record.ts";
 import { copyWords } from "../../mailbox/copy.ts";
 import { FRAME_BYTES, FrameFlag, isMarkedTell } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
@@ -194,6 +195,25 @@ export class WorkerFlush implements FlushHooks {
     writeHeader(scratch.words, scratch.doubles, 0, FRAME_BYTES + length, header);
     copyWords(from, at, scratch.words, Frame.data(0), (length + 3) >> 2);
     this.addFrame(scratch, 0);
+  }
+
+  addRecord(row: number, record: Uint8Array): void {
+    const scratch = this.#scratch;
+    const { length } = record;
+    writeEntry(scratch.words, 0, ENTRY_BYTES, EntryKind.ENDED, row, 0);
+    this.#queue.add(scratch, 0);
+    writeEntry(
+      scratch.words,
+      0,
+      ENTRY_BYTES + length,
+      EntryKind.STATE,
+      RECORD_SUBJECTS + row,
+      length,
+    );
+    scratch.bytes.set(record, ENTRY_BYTES);
+    this.#queue.add(scratch, 0);
+    this.#noteChange();
+    this.request();
   }
 
   lacks(slot: number): boolean {

@@ -1,5 +1,6 @@
 import { frameOfEvent } from "../../actors/events/event-frame.ts";
 import type { Cut, CutMessage } from "../../api/mesh/cut.ts";
+import { snapshotsOfMembers } from "../../coordination/topology/member-record.ts";
 import { closedEntry, doneEntry, endedEntry, openedEntry } from "../../mailbox/journal-entry.ts";
 import { recordOfRoutes } from "../../operations/orchestrator/operation-record.ts";
 import type { RecoveredJournal, StoredEvent } from "../journal/journal-recovery.ts";
@@ -29,7 +30,8 @@ export function moveEntries(
   for (const [origin, messages] of [...live.messages, ...live.letters])
     for (const sequence of messages.keys())
       if (!kept.has(`${origin} ${sequence}`)) entries.push(doneEntry(origin, sequence));
-  for (const { agent, bytes } of moved.snapshots) entries.push(stateEntry(agent, bytes));
+  for (const { agent, bytes } of [...moved.snapshots, ...snapshotsOfMembers(moved.members)])
+    entries.push(stateEntry(agent, bytes));
   for (const message of moved.messages) {
     const origin = message.origin as number;
     // The journal's own message has the deadline, where a cut has the time that is left.

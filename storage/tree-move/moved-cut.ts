@@ -1,4 +1,5 @@
 /** Gives the contents of a mesh snapshot the rows that their agents have in a changed tree. */
+
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { senderNameOf } from "../../actors/thread/message-id.ts";
 import { sectorOfName } from "../../actors/thread/names.ts";
@@ -8,16 +9,17 @@ import type { TreeChanges } from "../../api/mesh/tree.ts";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { listAgents } from "../../coordination/topology/address.ts";
+import { NO_MEMBER_REF } from "../../coordination/topology/member-record.ts";
+import { topologyWithMembers } from "../../coordination/topology/stored-members.ts";
 import {
   coordinatorOf,
-  createTopology,
   isNamedRow,
   MAX_SPAWN_CAPACITY,
   namedRowsOf,
   type Topology,
   topologySize,
 } from "../../coordination/topology/topology.ts";
-import { roleAt } from "../../coordination/topology/tree.ts";
+import { hasAgentAt, roleAt } from "../../coordination/topology/tree.ts";
 import { describeTreeChanges } from "../../coordination/topology/tree-changes.ts";
 import {
   isRemoved,
@@ -31,10 +33,12 @@ import { formerSender } from "../../coordination/topology/tree-refs.ts";
 import type { SentResource } from "../../mailbox/actor-resource.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { countsOfHeld } from "../freeze/cut-counts.ts";
+import { isForFormerMember } from "../freeze/cut-members.ts";
 import { withChildRows } from "../freeze/cut-rows.ts";
 import { movedAgenda } from "./moved-agenda.ts";
 import { EventMover } from "./moved-events.ts";
 import { movedGuards, movedRegistry } from "./moved-guards.ts";
+import { moveMembers, stamping } from "./moved-members.ts";
 
 /** A snapshot in a changed tree. */
 export interface MovedCut {
@@ -74,10 +78,19 @@ export function describeChanges(from: Topology, to: Topology): string {
  * Keeps what a restart keeps: states, waiting messages and events, dead letters and refs. Quarantines, threats, routes and
  * waiting operations follow too. Throws MESH_JOURNAL_MISMATCH if data would have no agent, or if an operation is unfinished.
  */
-export function moveCut(cut: Cut, { to, changes, nameOf }: MoveTarget): MovedCut {
+export function moveCut(stored: Cut, { to: wanted, changes, nameOf }: MoveTarget): MovedCut {
   // The origin of a message may be a child on another node.
-  const from = createTopology({ ...cut.topology, spawnCapacity: MAX_SPAWN_CAPACITY });
+  const topology = { ...stored.topology, spawnCapacity: MAX_SPAWN_CAPACITY };
+  const from = topologyWithMembers({ topology, members: stored.members });
+  const to = topologyWithMembers({ topology: topologySize(wanted) });
+  const cut = withoutFormerTargets(stored, from);
   const move = planMove(from, to, changes?.renamed);
+  if (move.crowded.length > 0)
+    throw refusedMove(
+      from,
+      to,
+      `${move.crowded[0]}.max is below the number of its stored members or agents. Raise it, or remove some with the previous tree first`,
+    );
   const sends = cut.belongings.filter((each): each is SentResource => each.kind === "sent");
   if (cut.gathers.length > 0 || sends.some(({ agent }) => isNamedRow(from, agent)))
     throw refusedMove(from, to, UNFINISHED);
@@ -93,8 +106,9 @@ export function moveCut(cut: Cut, { to, changes, nameOf }: MoveTarget): MovedCut
   checkOwners(cut, move, owners, new Set(changes?.removed));
   const withoutData = move.gone.filter((row) => !owners.has(row));
 
+  const { members, dropped: ofMembers } = moveMembers(cut, move);
   const rows = new Map([...move.rows, ...namedRows(cut.snapshots, move, nameOf)]);
-  const isGone = (row: number): boolean => roleAt(from.tree, row) !== undefined && !rows.has(row);
+  const isGone = (row: number): boolean => isAgentOf(from, row) && !rows.has(row);
   const readdress = readdressing(cut, move, rows);
   const senders = new Map<string, number>();
   const snapshots = cut.snapshots.flatMap(({ agent, bytes }) =>
@@ -110,11 +124,17 @@ export function moveCut(cut: Cut, { to, changes, nameOf }: MoveTarget): MovedCut
     .map((letter) => events.letter(readdress(letter)));
   const { lifted, ...guards } = movedGuards(cut, move);
   const { agenda, dropped } = movedAgenda(cut, move, changes?.renamed);
+  const refs = refsAfter(move, [...senders.keys()], withoutData);
+  const hadMembers = members.lastRef > NO_MEMBER_REF;
   const moved = withChildRows({
     ...cut,
+    members: to.tree?.members && members,
     agenda,
     ...guards,
-    topology: { ...topologySize(to), refs: refsAfter(move, [...senders.keys()], withoutData) },
+    topology: {
+      ...topologySize(to),
+      refs: { ...refs, ...(hadMembers && { lastMember: members.lastRef }) },
+    },
     snapshots,
     messages,
     deadLetters,
@@ -127,12 +147,30 @@ export function moveCut(cut: Cut, { to, changes, nameOf }: MoveTarget): MovedCut
     arrivals: { kind: cut.arrivals.kind, shares: [] },
     counts: countsOfHeld(messages.length),
   });
-  return { cut: moved, move, dropped: [...droppedOf(cut, from, isGone), ...dropped, ...lifted] };
+  return {
+    cut: moved,
+    move,
+    dropped: [...droppedOf(cut, from, isGone), ...ofMembers, ...dropped, ...lifted],
+  };
 }
 
-/** The rows that have a state, a message or a dead letter. */
+function isAgentOf({ tree }: Topology, row: number): boolean {
+  return tree !== undefined && hasAgentAt(tree, row);
+}
+
+/** Takes what was sent to removed members out of their rows, which would give it to other agents. */
+function withoutFormerTargets(cut: Cut, from: Topology): Cut {
+  if (from.tree?.members === undefined) return cut;
+  const retarget = <Message extends CutMessage | CutDeadLetter>(message: Message): Message =>
+    isForFormerMember(from, message) ? { ...message, target: from.leadBase } : message;
+  const deadLetters = (cut.deadLetters ?? []).map(retarget);
+  return { ...cut, messages: cut.messages.map(retarget), deadLetters };
+}
+
+/** The rows that have a member, a state, a message or a dead letter. */
 function ownersOf(cut: Cut): ReadonlySet<number> {
   const owners = new Set(cut.snapshots.map(({ agent }) => agent));
+  for (const { agent } of cut.members?.records ?? []) owners.add(agent);
   for (const { kind, target } of cut.messages) if (kind !== "signal") owners.add(target);
   for (const { target } of cut.deadLetters ?? []) owners.add(target);
   return owners;
@@ -162,7 +200,7 @@ function checkOwners(
   throw refusedMove(
     from,
     to,
-    `the tree no longer has ${listAgents(from, orphans)}, for which states, messages or dead letters are stored. ` +
+    `the tree no longer has ${listAgents(from, orphans)}, for which ${cut.members ? "members, " : ""}states, messages or dead letters are stored. ` +
       `If a role or a group has a new name that the stored tree does not use, set treeChanges: { renamed: ${rename} }. ` +
       `To delete those instead, set treeChanges: { removed: ${entries} }`,
   );
@@ -193,12 +231,15 @@ function namedRows(
 }
 
 /** Returns what gives a message its new target and sender. A sender that has no row any more becomes the outside. */
-function readdressing(cut: Cut, { from, to }: TreeMove, rows: ReadonlyMap<number, number>) {
+function readdressing(cut: Cut, move: TreeMove, rows: ReadonlyMap<number, number>) {
+  const { from, to } = move;
+  const withStamp = stamping(move);
   const codec = PayloadCodec.ofShapes(cut.shapes);
 
   function targetOf({ target, payload }: CutMessage | CutDeadLetter): number {
     if (target >= from.spawnBase) return target - from.spawnBase + to.spawnBase;
     if (target === from.orchestrator) return to.orchestrator;
+    if (target === from.leadBase) return to.leadBase;
     if (roleAt(from.tree, target) !== undefined) return rows.get(target) as number;
     // It may be a dead letter because it cannot be decoded.
     const call = attempt(() => payload && "bytes" in payload && codec.decodeBytes(payload.bytes));
@@ -208,12 +249,13 @@ function readdressing(cut: Cut, { from, to }: TreeMove, rows: ReadonlyMap<number
     return rows.get(target) ?? coordinatorOf(to, 0);
   }
 
-  return <Message extends CutMessage | CutDeadLetter>(message: Message): Message => ({
-    ...message,
-    target: targetOf(message),
-    sender:
-      (message.sender < from.agents ? rows.get(message.sender) : undefined) ?? to.orchestrator,
-  });
+  return <Message extends CutMessage | CutDeadLetter>(message: Message): Message =>
+    withStamp({
+      ...message,
+      target: targetOf(message),
+      sender:
+        (message.sender < from.agents ? rows.get(message.sender) : undefined) ?? to.orchestrator,
+    });
 }
 
 /**
@@ -237,7 +279,7 @@ function droppedOf(cut: Cut, from: Topology, isGone: (row: number) => boolean): 
   const countOf = <Entry>(entries: readonly Entry[], test: (entry: Entry) => boolean): number =>
     entries.reduce((sum, entry) => sum + Number(test(entry)), 0);
   const isVacant = (row: number): boolean =>
-    row < from.agents && !isNamedRow(from, row) && roleAt(from.tree, row) === undefined;
+    row < from.agents && !isNamedRow(from, row) && !isAgentOf(from, row);
   const counts = {
     "states of removed agents": countOf(cut.snapshots, ({ agent }) => isGone(agent)),
     "states in vacant places": countOf(cut.snapshots, ({ agent }) => isVacant(agent)),

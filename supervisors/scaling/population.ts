@@ -19,6 +19,8 @@ export interface PopulationPorts {
   readonly file: PopulationFile | undefined;
   /** True when the mesh starts from a cut, whose registry then defines the population instead of the file. */
   readonly isOfCut: boolean;
+  /** Forgets what main keeps for agents that have left, or for a cluster by the row of its lead. */
+  forget(rows: readonly number[]): Promise<void>;
   /** Called when the population has changed. */
   readonly changed: () => void;
   readonly later: Scheduler;
@@ -43,7 +45,7 @@ export class Population {
     this.#ports = ports;
     const { view, file, isOfCut } = ports;
     const { topology, registry } = view;
-    // The agents of a tree never change.
+    // A tree's members are stored with their states.
     const runs =
       isOfCut || topology.tree !== undefined ? undefined : file?.read(topologySize(topology));
     if (runs !== undefined) {
@@ -103,21 +105,32 @@ export class Population {
    * its successor does.
    */
   open(agents: readonly number[]): void {
-    const { registry } = this.#ports.view;
     this.keepOutside(agents, true);
-    for (const agent of agents) registry.state[agent] = NOT_STARTED;
     this.remember(agents);
+    this.fill(agents);
+  }
+
+  /** Makes vacant slots those of agents that have yet to start. Their mailboxes take messages from now on. */
+  fill(agents: readonly number[]): void {
+    for (const agent of agents) this.#ports.view.registry.state[agent] = NOT_STARTED;
     this.#keep();
     this.#ports.changed();
   }
 
-  /** Records that the workers have vacated these slots. */
-  closed(agents: readonly number[]): void {
-    const gone = new Set(agents);
+  /**
+   * Records that the workers have vacated these slots. The row of a lead stands for a cluster that has left a tree. Resolves when the
+   * slots can be filled again.
+   */
+  closed(rows: readonly number[]): Promise<void> {
+    const gone = new Set(rows);
     this.#latest = this.#latest.filter((agent) => !gone.has(agent));
-    this.keepOutside(agents, false);
+    this.keepOutside(
+      rows.filter((row) => row < this.#ports.view.topology.agents),
+      false,
+    );
     this.#keep();
     this.#ports.changed();
+    return this.#ports.forget(rows);
   }
 
   /**
@@ -175,6 +188,7 @@ export class Population {
   /** Saves the population, so that a restarted node does not bring back removed agents. */
   #keep(): void {
     const { view, file } = this.#ports;
+    if (view.topology.tree?.members !== undefined) return;
     file?.write(topologySize(view.topology), runsOf(this.#occupied()));
   }
 

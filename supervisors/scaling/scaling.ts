@@ -56,11 +56,8 @@ const PHASES = {
 export interface ScalingPorts {
   readonly thread: ThreadContext;
   readonly population: Population;
-  /** Keeps what belongs to a removed agent from the next one in its slot. */
-  readonly vacatedPlaces: {
-    forget(rows: readonly number[]): Promise<void>;
-    isAddressed(row: number): boolean;
-  };
+  /** Whether an open operation addresses this slot, so that it must stay vacant. */
+  readonly isAddressed: (agent: number) => boolean;
   readonly requests: ControlSender;
   readonly later: Scheduler;
   /** Throws while the mesh is frozen. */
@@ -133,7 +130,7 @@ export class Scaling implements Scale {
   #assertNoTree(): void {
     if (this.#ports.thread.view.topology.tree === undefined) return;
     const text =
-      "scale: a tree has the agents that it declares; for a population that changes, use children or named agents";
+      "scale: a tree has the agents that it declares; for a population that changes, give a group or role a max, and use add and remove";
     throw new MeshError("MESH_NO_ROOM", text);
   }
 
@@ -207,8 +204,7 @@ export class Scaling implements Scale {
       const wait = (ms: number): Promise<void> => this.#wait(ms);
       const { quiet, busy } = await drain({ ...this.#ports, wait, tell }, agents, drainMs);
       const gone = await this.#sendCommand("leave", quiet, tell);
-      population.closed(gone);
-      await this.#ports.vacatedPlaces.forget(gone);
+      await population.closed(gone);
       const left = [...busy, ...quiet.filter((agent) => !population.isVacant(agent))];
       population.keepOutside(left, false);
       const { queueDepth } = thread.view.registry;
@@ -324,12 +320,12 @@ export class Scaling implements Scale {
   }
 
   get #places(): PlacesView {
-    const { population, thread, vacatedPlaces } = this.#ports;
+    const { population, thread, isAddressed } = this.#ports;
     const { topology, sectors } = thread.view;
     return {
       topology,
       isVacant: (agent) => population.isVacant(agent),
-      isAddressed: (agent) => vacatedPlaces.isAddressed(agent),
+      isAddressed,
       loadOf: (sector) => sectors.meanImpedance[sector],
     };
   }

@@ -158,7 +158,9 @@ export class SimulatedJournal implements RunningJournal {
     const letters = (from?.deadLetters ?? []).flatMap(entriesOfLetter);
     const events = from ? eventEntries(this.events, this.#time.currentMs) : [];
     // Any entry has the table of refs written.
-    const inherited = from ? [endedEntry(0), ...inheritedEntries(plan), ...letters, ...events] : [];
+    const inherited = from
+      ? [endedEntry(0), ...inheritedEntries(plan, from.members?.lastRef), ...letters, ...events]
+      : [];
     this.#inside = inside;
     this.#writer = new JournalWriter(
       {
