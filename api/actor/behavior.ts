@@ -230,6 +230,7 @@ export interface AgentDefinition<
   Restored,
   InitMessage,
   Events = unknown,
+  Args = unknown,
 > extends Omit<
     Behavior<State, Message>,
     "init" | "receive" | "act" | "signal" | "stopped" | "snapshot" | "restore"
@@ -240,29 +241,41 @@ export interface AgentDefinition<
    */
   readonly events?: Events & DeclaredEvents;
   /** See {@link Behavior.init}. */
-  init(ctx: ActorContext<InitMessage, unknown, EmitOf<Events>>): State | Promise<State>;
+  init(ctx: ActorContext<InitMessage, unknown, EmitOf<Events>, Args>): State | Promise<State>;
   /** See {@link Behavior.receive}. */
-  receive(state: State, message: Message, ctx: TurnContext<State, Message, Events>): Returned;
+  receive(state: State, message: Message, ctx: TurnContext<State, Message, Events, Args>): Returned;
   /** See {@link Behavior.act}. */
-  act?(state: State, message: Message, ctx: TurnContext<State, Message, Events>): Received<unknown>;
+  act?(
+    state: State,
+    message: Message,
+    ctx: TurnContext<State, Message, Events, Args>,
+  ): Received<unknown>;
   /** See {@link Behavior.signal}. */
   signal?(
     state: State,
     signal: Signal,
-    ctx: TurnContext<State, Message, Events>,
+    ctx: TurnContext<State, Message, Events, Args>,
   ): void | Promise<void>;
   /** See {@link Behavior.stopped}. */
-  stopped?(state: State, ctx: TurnContext<State, Message, Events>): void | Promise<void>;
+  stopped?(state: State, ctx: TurnContext<State, Message, Events, Args>): void | Promise<void>;
   /** See {@link Behavior.snapshot}. */
   snapshot?(state: State): Snapshot;
   /** Gets what `snapshot` returned; see {@link Behavior.restore}. */
   restore?(
     snapshot: Restored,
-    ctx: ActorContext<InitMessage, unknown, EmitOf<Events>>,
+    ctx: ActorContext<InitMessage, unknown, EmitOf<Events>, Args>,
   ): State | Promise<State>;
 }
 
-type TurnContext<State, Message, Events> = ActorContext<Message, NoInfer<State>, EmitOf<Events>>;
+type TurnContext<State, Message, Events, Args> = ActorContext<
+  Message,
+  NoInfer<State>,
+  EmitOf<Events>,
+  NoInfer<Args>
+>;
+
+/** A behavior whose type has that of its `ctx.args`, if it declares one. `argsType` exists only for the compiler. */
+type WithArgs<Of, Args> = unknown extends Args ? Of : Of & { readonly argsType?: [Args] };
 
 /** The union of the values that a handler answers READY with; `unknown` when it has none. */
 export type AnswerOf<Returned> = [ReadyOf<Returned>] extends [never]
@@ -293,9 +306,19 @@ export function defineAgent<
   Restored = Snapshot,
   InitMessage = Message,
   Events = unknown,
+  Args = unknown,
 >(
-  behavior: AgentDefinition<State, Message, Returned, Snapshot, Restored, InitMessage, Events>,
-): WithEvents<Behavior<State, Message, AnswerOf<Returned>>, Events>;
+  behavior: AgentDefinition<
+    State,
+    Message,
+    Returned,
+    Snapshot,
+    Restored,
+    InitMessage,
+    Events,
+    Args
+  >,
+): WithArgs<WithEvents<Behavior<State, Message, AnswerOf<Returned>>, Events>, Args>;
 export function defineAgent(behavior: Behavior): Behavior {
   checkBehavior(behavior, "defineAgent");
   return behavior;

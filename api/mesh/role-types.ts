@@ -29,6 +29,13 @@ type RoleIn<Roles, Name> = Name extends `${string}/${infer Agent}`
 type IsPattern<Text extends string> =
   Record<never, never> extends Record<Text, true> ? true : false;
 
+/** Whether an agent's own name is a pattern that may have a role. `pmup-${string}` is none, because its first word begins no role. */
+type IsUndecided<Roles, Agent extends string> = Agent extends `${infer Word}-${string}`
+  ? [IsPattern<Word>, Extract<keyof Roles, Word | `${Word}-${string}`>] extends [false, never]
+    ? false
+    : IsPattern<Agent>
+  : IsPattern<Agent>;
+
 /** Addresses that have no role: numeric ones, those of children, and the names of named agents. */
 type OtherAddress =
   | `${"sector" | "spawned"}-${number}/${string}`
@@ -39,7 +46,7 @@ type OtherAddress =
 export type Checked<Roles, Target> = Target extends OtherAddress
   ? Target
   : Target extends `${string}/${infer Agent}`
-    ? [keyof Roles, IsPattern<Agent>] extends [never, boolean] | [unknown, true]
+    ? [keyof Roles, IsUndecided<Roles, Agent>] extends [never, boolean] | [unknown, true]
       ? Target
       : [RoleIn<Roles, Target>] extends [never]
         ? `${string}/${keyof Roles & string}${"" | `-${string}`}`
@@ -57,6 +64,41 @@ export type TypesOf<Roles, Target> = [Target] extends [ActorRef<infer Message, i
   : [RoleIn<Roles, Target> | Extract<Target, keyof Roles>] extends [never]
     ? [unknown, unknown]
     : TypesOfBehavior<Roles[RoleIn<Roles, Target> | Extract<Target, keyof Roles>]>;
+
+/** As {@link TypesOf}, and also for the short name of a member: `sensor-SN7`. In a selection, such a name may be a cluster's. */
+export type TargetTypes<Roles, Target> = TypesOf<Roles, FullName<Roles, Target>>;
+
+/** Puts a cluster before a name that may be a member's short one. */
+type FullName<Roles, Target> = Target extends
+  | keyof Roles
+  | `${string}${"/" | ":"}${string}`
+  | `${"sector" | "spawned"}-${number}`
+  ? Target
+  : Target extends `${string}-${string}`
+    ? `cluster/${Target}`
+    : Target;
+
+/** `Part` itself, unless it names a cluster's role that `Roles` lacks. Then the names that were expected. */
+export type CheckedPart<Roles, Part> = Part extends `${string}/${infer Role}`
+  ? [keyof Roles, IsPattern<Role>] extends [never, boolean] | [unknown, true]
+    ? Part
+    : Role extends RoleName<Roles>
+      ? Part
+      : `${string}/${RoleName<Roles>}`
+  : Part;
+
+/** The last parameter of `add`: required if the role in `Part` declares `ctx.args` that cannot be undefined. */
+export type AddArguments<Roles, Part> =
+  Part extends `${string}/${infer Role extends keyof Roles & string}`
+    ? ArgumentsOf<Roles[Role]>
+    : [args?: unknown];
+
+type ArgumentsOf<Role> =
+  Required<Role> extends { readonly argsType: [infer Args] }
+    ? undefined extends Args
+      ? [args?: Args]
+      : [args: Args]
+    : [args?: unknown];
 
 /** The roles of a module: its behaviors, and the names that were added as `unknown`. */
 export type RoleName<Roles> = {

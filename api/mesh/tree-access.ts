@@ -17,8 +17,10 @@ import type {
   Operation,
 } from "./operation-api.ts";
 import type {
+  AddArguments,
   AnyMessage,
   Checked,
+  CheckedPart,
   CheckedSelection,
   KindSelection,
   MessageFor,
@@ -27,17 +29,18 @@ import type {
   RoleName,
   RoleSelection,
   SelectionEntry,
+  TargetTypes,
   TypesOf,
 } from "./role-types.ts";
 import type { CascadeSchedule } from "./schedule-api.ts";
-import type { Tree } from "./tree.ts";
+import type { Added, Tree } from "./tree.ts";
 
 /** The methods of a mesh whose types follow from its tree. `Roles` is the type of the `agent` module. */
 export interface TreeAccess<Roles> {
-  /** As `Mesh.tell`. The message is checked against the role in the target's name. */
+  /** As `Mesh.tell`. The message is checked against the role in the target's name, also in a member's short one. */
   tell<Target extends string | ActorRef>(
     target: Checked<Roles, Target>,
-    message: TypesOf<Roles, Target>[0],
+    message: TargetTypes<Roles, Target>[0],
     options?: TellOptions,
   ): Receipt;
   /** Asks a sample of a selection, as `Mesh.ask` does. */
@@ -49,17 +52,25 @@ export interface TreeAccess<Roles> {
   /** As `Mesh.ask`. The message and the answer have the types of the role in the target's name. */
   ask<Target extends string | ActorRef>(
     target: Checked<Roles, Target>,
-    message: TypesOf<Roles, Target>[0],
+    message: TargetTypes<Roles, Target>[0],
     options?: AskOptions,
-  ): Promise<Answer<TypesOf<Roles, Target>[1]>>;
+  ): Promise<Answer<TargetTypes<Roles, Target>[1]>>;
   /** The ref of an agent, with the types of its role. Throws UnknownActorError. */
   ref<Name extends string>(
     name: Checked<Roles, Name>,
-  ): RoleRef<TypesOf<Roles, Name>[0], TypesOf<Roles, Name>[1]>;
+  ): RoleRef<TargetTypes<Roles, Name>[0], TargetTypes<Roles, Name>[1]>;
   /** The refs of a role, with its types, or of any other selection. */
   select<Name extends string>(
     selection: Name,
   ): readonly RoleRef<TypesOf<Roles, Name>[0], TypesOf<Roles, Name>[1]>[];
+  /** As `Mesh.add`. The role in `site-oslo/sensor` is checked against the roles, and `args` against that role's `ctx.args`. */
+  add<Part extends string>(
+    part: CheckedPart<Roles, Part>,
+    key: string,
+    ...args: AddArguments<Roles, Part>
+  ): Promise<Added>;
+  /** As `Mesh.remove`. The role in `site-oslo/sensor-SN7` is checked against the roles. */
+  remove<Name extends string>(name: Checked<Roles, Name>): Promise<boolean>;
   /** As `Mesh.cascade`. The selection is checked against the roles, and the payload against the selected roles. */
   cascade<const Select extends AgentSelection = "all">(
     operation: Operation<MessageFor<Roles, Select>>,

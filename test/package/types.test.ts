@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { projectWith, ROOT } from "../support/project.ts";
 
-test.each(["typed-agents.ts", "typed-tree.ts", "typed-operations.ts"])(
+test.each(["typed-agents.ts", "typed-tree.ts", "typed-members.ts", "typed-operations.ts"])(
   "%s: correct programs compile against the built declarations, and wrong ones do not",
   async (name) => {
     const source = readFileSync(join(ROOT, "test/fixtures", name), "utf8");
