@@ -270,6 +270,8 @@ export interface SupervisorHooks {
   reportIncident(fault: DetectedFault): void;
   /** Clears an agent's failure record at an operator's restart; its supervisor counts it as running. */
   clearFailures(agent: number): void;
+  /** Sends main the incidents that wait. */
+  report(): void;
   /** Quarantines an agent for a detected fault, until an operator restarts it. */
   quarantine(agent: number, text: string, failure: FailureClass): void;
 }

@@ -20,6 +20,11 @@ export class FailureDetector {
   readonly #silent = new Map<number, Silence>();
   readonly #escalateAt = failureClass("TRANSIENT_NETWORK").escalateAt;
 
+  /** Drops the count of an agent that has left. */
+  forget(agent: number): void {
+    this.#silent.delete(agent);
+  }
+
   /** Records an unanswered request. `handled` is the number of messages that the agent has handled so far. */
   note(agent: number, handled: number): SilenceVerdict {
     const known = this.#silent.get(agent);

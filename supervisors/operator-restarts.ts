@@ -36,6 +36,13 @@ export function operatorRestarts(
   /** Encoded snapshots by reset id and agent, the oldest reset first. */
   const resets = new Map<string, Map<number, Uint8Array>>();
   let copiedBytes = 0;
+  // An undo must not give a row's next owner the state of the last one.
+  thread.departures.onAgent((agent) => {
+    for (const copies of resets.values()) {
+      copiedBytes -= copies.get(agent)?.length ?? 0;
+      copies.delete(agent);
+    }
+  });
 
   /** False if the agent has no stored state. A child's state is never stored. */
   function copy(agent: number, copies: Map<number, Uint8Array>): boolean {

@@ -31,6 +31,19 @@ export class Roles implements RoleHooks {
     this.#thread = thread;
     this.#lifecycle = lifecycle;
     this.#supervisionTree = supervisionTree;
+    thread.departures.onCluster((cluster) => this.#endAdoptions(cluster));
+  }
+
+  /** The next cluster in the place of one that has left is neither adopted nor an adopter. */
+  #endAdoptions(cluster: number): void {
+    const { roleTable, topology, placement, thread } = this.#thread.view;
+    if (placement[cluster * topology.agentsPerCluster] !== thread) return;
+    roleTable.adopt(cluster, -1);
+    for (const guest of adoptedBy(topology, roleTable, cluster)) {
+      if (this.adopt(guest, "its adopter was removed")) continue;
+      roleTable.adopt(guest, -1);
+      this.#resetSupervision(guest);
+    }
   }
 
   /**

@@ -15,7 +15,7 @@ import type { FailureClass } from "../api/services/failure-api.ts";
 import { BY_OPERATOR, type Incident } from "../api/services/incident-api.ts";
 import { getOrCreate } from "../coordination/primitives/bounded-map.ts";
 import { defined } from "../coordination/primitives/values.ts";
-import { isOver, OFFLINE, STARTING } from "../coordination/registry/agent-state.ts";
+import { isOver, OFFLINE, STARTING, VACANT_SLOT } from "../coordination/registry/agent-state.ts";
 import {
   agentsOfCluster,
   clusterOf,
@@ -87,6 +87,15 @@ export class SupervisionTree implements SupervisorHooks {
     this.#parts = parts;
     this.#thread = parts.thread;
     this.#lifecycle = parts.lifecycle;
+    const { departures, view } = parts.thread;
+    departures.onAgent((agent) => this.#silences.forget(agent));
+    departures.onCluster((cluster) => {
+      const { clustersPerSector } = view.topology;
+      this.forgetLead(cluster);
+      this.#coordinators
+        .get(Math.floor(cluster / clustersPerSector))
+        ?.revive(cluster % clustersPerSector);
+    });
   }
 
   fail(
@@ -302,7 +311,7 @@ export class SupervisionTree implements SupervisorHooks {
     reason: EndReason,
     isInForce: () => boolean,
   ): void {
-    const { wheel, nowMs, view } = this.#thread;
+    const { wheel, nowMs, view, departures } = this.#thread;
     switch (decision.action) {
       case "restart": {
         const children = decision.children.map((child) => first + child);
@@ -312,9 +321,14 @@ export class SupervisionTree implements SupervisorHooks {
           return;
         }
         this.#lifecycle.stopper.suspend(children);
+        const { count } = departures;
+        const suspended = children.filter((agent) => view.registry.state[agent] === OFFLINE);
         const onTimer = (): void => {
-          // Skip agents that were restarted, stopped or quarantined meanwhile.
-          const offline = children.filter((agent) => view.registry.state[agent] === OFFLINE);
+          // Skip agents that were restarted, stopped, quarantined or replaced meanwhile.
+          const offline = suspended.filter(
+            (agent) =>
+              view.registry.state[agent] === OFFLINE && !departures.hasLeftSince(agent, count),
+          );
           if (isInForce()) this.#lifecycle.restartInOrder(offline);
         };
         wheel.schedule(nowMs + decision.delayMs, { onTimer }, 0);
@@ -336,7 +350,7 @@ export class SupervisionTree implements SupervisorHooks {
 
   /** A lead has failed: its coordinator restarts the whole cluster, or the sector, or gives it up. */
   #escalate(cluster: number, text: string, ended: number, reason: EndReason): void {
-    const { view, nowMs } = this.#thread;
+    const { view, nowMs, departures } = this.#thread;
     const { topology } = view;
     const sector = Math.floor(cluster / topology.clustersPerSector);
     const firstCluster = sector * topology.clustersPerSector;
@@ -353,14 +367,25 @@ export class SupervisionTree implements SupervisorHooks {
       return;
     }
     const clusters = decision.children.map((child) => firstCluster + child);
-    const agents = clusters.flatMap((each) => [...agentsOfCluster(topology, each)]);
+    const agents = clusters
+      .flatMap((each) => [...agentsOfCluster(topology, each)])
+      .filter((agent) => view.registry.state[agent] !== VACANT_SLOT);
+    const { count } = departures;
+    const hasStayed = (row: number): boolean => !departures.hasLeftSince(row, count);
     this.#reportInterrupted(agents, ended);
     const restart = (): void => {
       if (this.#coordinators.get(sector) !== coordinator) return;
-      for (const each of clusters) this.#leads.delete(each);
-      this.#lifecycle.restartInOrder(agents);
+      const stayed = clusters.filter((each) => hasStayed(leadOf(topology, each)));
+      for (const each of stayed) this.#leads.delete(each);
+      const suspended = new Set(agents.filter(hasStayed));
+      // An agent that has joined since may wait for a restart that the earlier lead had decided.
+      const isDue = (agent: number): boolean =>
+        suspended.has(agent) || view.registry.state[agent] === OFFLINE;
+      this.#lifecycle.restartInOrder(
+        stayed.flatMap((each) => agentsOfCluster(topology, each)).filter(isDue),
+      );
       // Their leads have failed with them.
-      for (const each of clusters) this.#parts.hooks.roles.elect(each);
+      for (const each of stayed) this.#parts.hooks.roles.elect(each);
     };
     if (decision.delayMs === 0) restart();
     else {

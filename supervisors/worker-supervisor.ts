@@ -41,6 +41,11 @@ export class WorkerSupervisor implements PoolListener {
 
   constructor(ports: LossPorts) {
     this.#ports = ports;
+    ports.thread.departures.onAgent((agent) => {
+      this.#kills.delete(agent);
+      for (const [thread, suspect] of this.#suspects)
+        if (suspect.agent === agent) this.#suspects.delete(thread);
+    });
   }
 
   /** Why a worker could not start; undefined while all could. */

@@ -12,7 +12,7 @@ const MAX_ENDED = 64;
 export class AgentQueue {
   readonly agent: string;
   /** The agent's row; −1 for a child that has ended with an earlier process. */
-  readonly row: number;
+  row: number;
   /** The sector that the events move with, or `NO_SECTOR`. */
   sector: number;
   /** When the event was emitted that has opened the queue, ms of the mesh clock. */

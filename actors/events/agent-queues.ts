@@ -1,5 +1,7 @@
 import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
-import { indexOfAddress } from "../../coordination/topology/address.ts";
+import { isVacantPlace } from "../../coordination/registry/place-departures.ts";
+import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
+import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { NOBODY } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { CONTROL_EVENT_FILL_F64, CONTROL_LISTENERS_F64 } from "../../mailbox/layout.ts";
@@ -35,6 +37,25 @@ export class AgentQueues {
     this.#hooks = hooks;
     this.#spool = spool;
     this.#hasUnwrittenEnd = new Uint8Array(thread.view.topology.rows);
+    thread.departures.onAgent((row) => this.#leaveRow(row));
+  }
+
+  /** A removed agent's events are still delivered, but their backlog is not that of its row's next owner. */
+  #leaveRow(row: number): void {
+    const { topology, gauge } = this.#thread.view;
+    const queue = this.byAgent.size === 0 ? undefined : this.byAgent.get(addressOf(topology, row));
+    if (queue?.row !== row) return;
+    queue.row = -1;
+    gauge.hasEventBacklog[row] = 0;
+  }
+
+  /** A fixed agent whose name has a queue from before its start shares that backlog. */
+  #joinRow(queue: AgentQueue, row: number): void {
+    const { topology, gauge } = this.#thread.view;
+    if (row === NOBODY || row >= topology.agents || isNamedRow(topology, row)) return;
+    if (addressOf(topology, row) !== queue.agent || isVacantPlace(this.#thread.view, row)) return;
+    queue.row = row;
+    if (queue.isBehind) gauge.hasEventBacklog[row] = 1;
   }
 
   get #journal(): EventJournalHooks | undefined {
@@ -68,6 +89,7 @@ export class AgentQueues {
   /** Appends the event at `word` to its agent's queue, which is opened if necessary. */
   append(memory: FrameMemory, word: number, { agent }: EmittedEvent): AgentQueue {
     const queue = this.byAgent.get(agent) ?? this.#open(memory, word, agent);
+    if (queue.row < 0) this.#joinRow(queue, Frame.source(memory.words, word));
     const isJournaled = Frame.operation(memory.doubles, word) !== 0;
     if (!this.needsDisk(memory, word, queue)) queue.writtenUpTo++;
     const event = this.#spool.put(memory, word);

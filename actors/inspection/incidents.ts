@@ -1,12 +1,15 @@
 import type { Clock, Log } from "../../api/actor/ports.ts";
 import type { Incident } from "../../api/services/incident-api.ts";
-import { isAtOrBelow } from "../../coordination/topology/address.ts";
+import { setNewest } from "../../coordination/primitives/bounded-map.ts";
+import { isAtOrBelow, withTreeName } from "../../coordination/topology/address.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 import { wallOffsetMs } from "../../platform/clock.ts";
 import { withDates } from "../../platform/dates.ts";
 
 /** Incidents kept for `inspect`. */
 const KEPT = 5000;
+/** Addresses whose owner is known to have left. Beyond this, the oldest is dropped. */
+const MAX_LEFT = 10_000;
 /** Incidents logged individually per second; the rest are counted in one line. */
 const LINES_PER_SECOND = 200;
 
@@ -40,6 +43,8 @@ export class Incidents {
   #incidents: Incident[] = [];
   /** The total number of incidents so far. */
   count = 0;
+  /** By address: {@link count} when its last owner left. */
+  readonly #countsAtLeave = new Map<string, number>();
   #secondMs = 0;
   #lines = 0;
 
@@ -79,9 +84,15 @@ export class Incidents {
     return { incidents, count: gone + from + incidents.length };
   }
 
-  /** The incidents of an address and of everything below it, newest first. */
+  /** The incidents of an address's present owner and of everything below it, newest first. */
   of(address: string): readonly Incident[] {
-    return incidentsBelow(this.#topology, address, this.list());
+    const earlier = this.#countsAtLeave.get(withTreeName(this.#topology, address)) ?? 0;
+    return incidentsBelow(this.#topology, address, this.list().slice(0, this.count - earlier));
+  }
+
+  /** Notes that an agent or cluster has left. Its incidents stay in the list, but are not those of its address's next owner. */
+  noteLeft(address: string): void {
+    if (this.count > 0) setNewest(this.#countsAtLeave, address, this.count, MAX_LEFT);
   }
 
   /** Rate-limited, so that a thousand simultaneous crashes do not cause a thousand blocking writes. */

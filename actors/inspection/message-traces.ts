@@ -4,7 +4,7 @@ import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { kindOf } from "../../coordination/topology/topology.ts";
 import { TRACED, type TracedMessage } from "../../mailbox/message-trace.ts";
 import { isName } from "../thread/addresses.ts";
-import type { ThreadView } from "../thread/memory.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import { findMessage, messageIdOf } from "../thread/message-id.ts";
 import { walkCauses } from "./causal-walk.ts";
 import { TracedNames } from "./traced-names.ts";
@@ -28,7 +28,7 @@ export interface MessageTraces extends Traces {
 
 /** Traces messages back to their origin and forward to their effects. Operations are recorded elsewhere. */
 export function messageTraces(
-  view: ThreadView,
+  { view, departures }: Pick<ThreadContext, "view" | "departures">,
   operations: Pick<Traces, "operation" | "history">,
 ): MessageTraces {
   const { topology, traces } = view;
@@ -54,7 +54,9 @@ export function messageTraces(
         "the address of an agent, or the id of a message such as sector-1/cluster-1/agent-1#4711",
       );
     const name = view.names?.nameOf(index);
-    return name === undefined ? traces.lastTo(index) : names.lastTo(name);
+    if (name !== undefined) return names.lastTo(name);
+    const last = traces.lastTo(index);
+    return last && departures.hasLeftAfter(index, last.createdMs) ? undefined : last;
   }
 
   function hopOf(message: TracedMessage, names: TracedNames, sinceMs: number | undefined): Hop {
@@ -76,7 +78,7 @@ export function messageTraces(
     ...operations,
 
     async of(target: string): Promise<NodeTrace> {
-      const names = new TracedNames(view);
+      const names = new TracedNames(view, departures);
       const last = find(target, names);
       if (last === undefined)
         throw new MeshError(
@@ -103,7 +105,7 @@ export function messageTraces(
       const [sender, sequence] = messageId.split("#");
       const source = sender === OUTSIDE ? topology.orchestrator : indexOfAddress(topology, sender);
       const arrived = traces.arrived(place, Number(sequence), source);
-      return arrived === undefined ? [] : effectsOf(arrived, new TracedNames(view));
+      return arrived === undefined ? [] : effectsOf(arrived, new TracedNames(view, departures));
     },
   };
 }

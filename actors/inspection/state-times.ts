@@ -26,6 +26,11 @@ export class StateTimes {
     for (let row = 0; row < this.#states.length; row++) this.#note(row, nowMs);
   }
 
+  /** Has the next agent in a row count from its own start. */
+  forget(row: number): void {
+    this.#states[row] = 0;
+  }
+
   /** When a row's agent last went up or down, ms. A change that no sample has seen yet counts from `nowMs`. */
   sinceMs(row: number, nowMs: number): number {
     if (row >= this.#states.length) return nowMs;

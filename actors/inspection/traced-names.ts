@@ -1,4 +1,4 @@
-import { addressOf } from "../../coordination/topology/address.ts";
+import type { PlaceDepartures } from "../../coordination/registry/place-departures.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
 import type { TracedMessage } from "../../mailbox/message-trace.ts";
 import type { ThreadView } from "../thread/memory.ts";
@@ -14,8 +14,10 @@ export class TracedNames {
   /** Hashes by sequence and source. */
   readonly #calls = new Map<number, Map<number, number>>();
   readonly #names = new Map<number, string | undefined>();
+  readonly #departures: PlaceDepartures;
 
-  constructor(view: ThreadView) {
+  constructor(view: ThreadView, departures: PlaceDepartures) {
+    this.#departures = departures;
     this.#view = view;
     if (view.names === undefined) return;
     for (const { source, sequence, hash } of view.traces.calls()) {
@@ -43,15 +45,17 @@ export class TracedNames {
   }
 
   to(message: TracedMessage): string {
-    return this.#recipient(message) ?? addressOf(this.#view.topology, message.target);
+    return (
+      this.#recipient(message) ?? this.#departures.addressAt(message.target, message.createdMs)
+    );
   }
 
   /** A named sender is the recipient of the message's cause. */
-  from({ source, cause }: TracedMessage): string {
+  from({ source, cause, createdMs }: TracedMessage): string {
     const { topology } = this.#view;
     if (isOutside(topology, source)) return "outside";
     const name = cause && isNamedRow(topology, source) ? this.#recipient(cause) : undefined;
-    return name ?? addressOf(topology, source);
+    return name ?? this.#departures.addressAt(source, createdMs);
   }
 
   #recipient({ source, sequence }: Pick<TracedMessage, "source" | "sequence">): string | undefined {

@@ -27,6 +27,7 @@ export class AbuseCounter {
     this.#failure = failure;
     this.#thread = thread;
     this.#hooks = hooks;
+    thread.departures.onAgent((agent) => this.#refused.delete(agent));
   }
 
   /** Counts a refusal for `sender`; `why` is human-readable. */

@@ -32,6 +32,10 @@ export class LoadShedder {
     const { rows, clusters, agentsPerCluster } = thread.view.topology;
     this.#gate = new FloodGate(rows, clusters, agentsPerCluster);
     this.#urgent = new UrgentShare(rows);
+    thread.departures.onAgent((agent) => {
+      this.#gate.forget(agent);
+      this.#urgent.forget(agent);
+    });
     this.#boundsOnMain = boundsAcrossNodes(thread.plan.bounds);
     // The sender is only reported. Refusing its excess contains the flood, whose cause may be a busy worker.
     const floods = new AbuseCounter(thread, hooks, undefined);

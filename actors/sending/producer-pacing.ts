@@ -67,6 +67,7 @@ export class ProducerPacing {
 
   constructor(thread: ThreadContext) {
     this.#thread = thread;
+    thread.departures.onAgent((agent) => this.#delayed.delete(agent));
   }
 
   /** For an agent that was charged: whether its turn has to wait. It is then queued again later. Priority 3 never waits. */

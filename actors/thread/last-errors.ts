@@ -69,9 +69,9 @@ export class LastErrors {
 
   /** Erases a row's error, because its agent has left. */
   clear(row: number): void {
+    if (this.#excessFailures[row] > 0) this.#excessFailures[row] = 0;
     if (!(this.#lengths[row] > 0)) return;
     this.#lengths[row] = 0;
-    this.#excessFailures[row] = 0;
     this.#texts.fill(0, row * MAX_ERROR_BYTES, (row + 1) * MAX_ERROR_BYTES);
   }
 }

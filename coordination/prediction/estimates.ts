@@ -10,6 +10,8 @@ import {
   arrivalBytes,
   arrivalColumns,
   BINS,
+  CLASSES,
+  CLUSTER_FLOATS,
   COUNT,
   FLOATS,
 } from "./arrival-columns.ts";
@@ -51,6 +53,13 @@ export function forgetArrivals({ floats, votes }: ArrivalColumns, agent: number)
   if (floats[agent * FLOATS + COUNT] === 0) return;
   floats.fill(0, agent * FLOATS, (agent + 1) * FLOATS);
   votes.fill(0, agent * BINS, (agent + 1) * BINS);
+}
+
+/** Discards that predictor's priors for the unmeasured agents of a cluster. Small clusters share those, and all lose them. */
+export function forgetClusterArrivals({ clusters }: ArrivalColumns, cluster: number): void {
+  const length = CLASSES * CLUSTER_FLOATS;
+  const from = (cluster * length) % clusters.length;
+  clusters.fill(0, from, from + length);
 }
 
 /** A predictor and the evidence behind it. */

@@ -22,7 +22,8 @@ export class CountRates {
     const sinceMs = nowMs - this.#sampledMs;
     if (sinceMs < SHORTEST_RATE_MS) return this.#perS;
     for (let i = 0; i < counts.length; i++) {
-      const grown = (counts[i] - this.#counts[i]) >>> 0;
+      // A sum falls when one of its agents leaves.
+      const grown = Math.max(0, (counts[i] - this.#counts[i]) | 0);
       this.#perS[i] = sinceMs > LONGEST_RATE_MS ? Number.NaN : (grown * 1_000) / sinceMs;
     }
     this.#counts.set(counts);

@@ -207,7 +207,8 @@ export interface AvoidedTarget {
 export class RouteTable {
   readonly #marks: RouteMarks;
   readonly #topology: Topology;
-  readonly #avoided = new Map<string, AvoidedTarget>();
+  /** Each with the row of its target, which may have several names; −1 for a class. */
+  readonly #avoided = new Map<string, { readonly entry: AvoidedTarget; readonly row: number }>();
 
   constructor(marks: RouteMarks, topology: Topology) {
     this.#marks = marks;
@@ -246,19 +247,51 @@ export class RouteTable {
     const { target, capabilityBit } = entry;
     this.#set(target, capabilityBit, true);
     this.#marks.noteAvoiding();
-    const key = keyOf(entry);
-    const sinceMs = this.#avoided.get(key)?.sinceMs ?? entry.sinceMs;
-    this.#avoided.set(key, { ...entry, sinceMs });
+    const row = indexOfAddress(this.#topology, target);
+    const key = keyOf(entry, row);
+    const sinceMs = this.#avoided.get(key)?.entry.sinceMs ?? entry.sinceMs;
+    this.#avoided.set(key, { entry: { ...entry, sinceMs }, row });
   }
 
   #remove(entry: AvoidedKey): boolean {
-    if (!this.#avoided.delete(keyOf(entry))) return false;
     const { target, capabilityBit } = entry;
+    const row = indexOfAddress(this.#topology, target);
+    if (!this.#avoided.delete(keyOf(entry, row))) return false;
     // Entries for the same target share one mark, so keep it while another remains.
     for (const other of this.#avoided.values())
-      if (other.target === target && other.capabilityBit === capabilityBit) return true;
+      if (
+        other.row === row &&
+        (row >= 0 || (other.entry.target === target && other.entry.capabilityBit === capabilityBit))
+      )
+        return true;
     this.#set(target, capabilityBit, false);
     return true;
+  }
+
+  /** Ends the routes and holds of the agents and clusters in these rows, and returns them. */
+  forget(rows: ReadonlySet<number>): AvoidedTarget[] {
+    const { agents, leadBase, agentsPerCluster } = this.#topology;
+    const marked = new Set<number>();
+    for (const row of rows) {
+      const [from, count, mark] =
+        row < agents
+          ? [row, 1, RouteMark.AGENT]
+          : [(row - leadBase) * agentsPerCluster, agentsPerCluster, RouteMark.CLUSTER];
+      if ((this.#marks.marks[from] & mark) === 0) continue;
+      marked.add(row);
+      this.setMark(from, count, mark, false);
+    }
+    if (marked.size === 0) return [];
+    const ended = [...this.#avoided].filter(([, { row }]) => marked.has(row));
+    for (const [key] of ended) this.#avoided.delete(key);
+    return ended.map(([, { entry }]) => entry);
+  }
+
+  /** Whether a target is neither a class nor an address, in a tree, which can lose names. */
+  isLostName(target: string): boolean {
+    if (this.#topology.tree === undefined || indexOfAddress(this.#topology, target) >= 0)
+      return false;
+    return !IMPEDANCE_CLASSES.some(({ name }) => name === target);
   }
 
   /**
@@ -309,7 +342,7 @@ export class RouteTable {
 
   /** The avoided targets, in the order in which they were first avoided. */
   list(): readonly AvoidedTarget[] {
-    return [...this.#avoided.values()];
+    return Array.from(this.#avoided.values(), ({ entry }) => entry);
   }
 
   /** Addresses of the agents whose keys are revoked. */
@@ -363,6 +396,6 @@ function setBits(words: Uint16Array | Int32Array, at: number, bits: number, on: 
 
 type AvoidedKey = Pick<AvoidedTarget, "target" | "capabilityBit" | "conflictId">;
 
-function keyOf({ target, capabilityBit, conflictId }: AvoidedKey): string {
-  return `${target} ${capabilityBit} ${conflictId}`;
+function keyOf({ target, capabilityBit, conflictId }: AvoidedKey, row: number): string {
+  return `${row < 0 ? target : row} ${capabilityBit} ${conflictId}`;
 }

@@ -131,6 +131,26 @@ export class BreakerTree {
     this.#fail({ level: "sector", index: sector }, nowMs, reason);
   }
 
+  /** Takes back the failures of an agent that has left. */
+  forgetAgent(agent: number): void {
+    const times = this.#agents.get(agent);
+    if (times === undefined) return;
+    this.#agents.delete(agent);
+    const cluster = clusterOf(this.#topology, agent);
+    const sector = Math.floor(cluster / this.#topology.clustersPerSector);
+    for (const atMs of times) {
+      this.circuit({ level: "cluster", index: cluster }).retract(atMs);
+      this.circuit({ level: "sector", index: sector }).retract(atMs);
+    }
+  }
+
+  /** Closes and discards the breaker of a cluster that has left. */
+  forgetCluster(index: number, nowMs: number): void {
+    const place = { level: "cluster", index } as const;
+    this.reset(place, nowMs, "its cluster was removed");
+    this.#circuits.delete(keyOf(place));
+  }
+
   #fail(place: CircuitPlace, nowMs: number, reason: string): void {
     const mayOpen = (): boolean => this.#mayOpen(place, nowMs);
     this.#apply(place, nowMs, reason, (circuit) => circuit.fail(nowMs, mayOpen));

@@ -109,6 +109,15 @@ export class Circuit {
     return this.trip(nowMs, this.#state === "CLOSED" ? probeAfterMs : retryMs);
   }
 
+  /** Takes back the failure that was recorded at `atMs`, if it still counts. The state does not change. */
+  retract(atMs: number): void {
+    const at = this.#failures.indexOf(atMs);
+    if (at < 0) return;
+    this.#failures[at] = -Infinity;
+    this.#failures.sort();
+    this.#next = 0;
+  }
+
   /** The action due now: send a probe ({@link beginProbe}), or {@link close} after a successful trial. */
   due(nowMs: number): "probe" | "close" | "nothing" {
     if (nowMs < this.dueMs) return "nothing";

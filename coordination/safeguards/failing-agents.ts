@@ -82,6 +82,14 @@ export class FailingAgents {
     return this.#failedMs[agent] >= sinceMs && handled[agent] === this.#handledAtFailure[agent];
   }
 
+  /** Discards all that is known of an agent that has left. */
+  forget(agent: number): void {
+    this.#seenHandled[agent] = this.#registry.handled[agent];
+    this.#isConfirmed[agent] = 0;
+    for (const timesMs of [this.#usedMs, this.#failedMs, this.#missedProbeMs])
+      timesMs[agent] = Number.NEGATIVE_INFINITY;
+  }
+
   /** Records that the agent works again without having had a turn: it has answered a probe. */
   recovered(agent: number): void {
     this.#failedMs[agent] = Number.NEGATIVE_INFINITY;

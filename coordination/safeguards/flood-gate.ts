@@ -78,6 +78,11 @@ export class FloodGate {
     this.#isOverloaded = false;
   }
 
+  /** Gives the next sender in a row a whole share. */
+  forget(sender: number): void {
+    if (sender < this.#sendersEnd) this.#senders[sender] = 0;
+  }
+
   #shouldAdmit(sender: number, target: number, priority: number, fill: number): boolean {
     if (fill < OVERLOADED_AT / 2) {
       this.#isOverloaded = false;

@@ -31,6 +31,11 @@ export class LastingScores {
       if (scores[agent] < lowest[agent]) lowest[agent] = scores[agent];
   }
 
+  /** Discards the scores of an agent that has left. */
+  forget(agent: number): void {
+    this.#now[agent] = this.#before[agent] = 0;
+  }
+
   /** An agent's lowest score; 0 if it has been tracked for less than five minutes or is not a topology agent. */
   of(agent: number): number {
     return Math.min(this.#before[agent] ?? 0, this.#now[agent] ?? 0);

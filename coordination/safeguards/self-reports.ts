@@ -86,6 +86,16 @@ export class SelfReports {
     seen.track(agent, ms, false);
   }
 
+  /** Discards all that is known of an agent. Reads first, because memory that is never written costs nothing. */
+  forget(agent: number): void {
+    for (const { counts } of [this.#reported, this.#measured, this.#asked])
+      if (counts[agent] !== 0) counts[agent] = 0;
+    this.#slowest.forget(agent);
+    this.#fastest.forget(agent);
+    if (this.#seenMove[agent] !== 0) this.#seenMove[agent] = 0;
+    if (this.#isSkipped[agent] !== 0) this.#isSkipped[agent] = 0;
+  }
+
   /** Records that an operation skipped the agent, and so did not measure it. */
   skip(agent: number): void {
     this.#isSkipped[agent] = 1;
@@ -120,6 +130,11 @@ class Extremes {
     this.#largest = new Float32Array(agents);
     this.#before = new Float32Array(agents);
     this.#movesInRow = new Uint8Array(agents);
+  }
+
+  forget(agent: number): void {
+    if (this.#largest[agent] === 0) return;
+    this.#largest[agent] = this.#before[agent] = this.#movesInRow[agent] = 0;
   }
 
   /** Records a value, and returns whether it is a move that earlier outliers do not explain. */

@@ -59,6 +59,12 @@ export class SpikeWatch {
     return { around, back: this.#readmit(new Set(spiking), nowMs), clusters: added };
   }
 
+  /** Drops an agent that has left; true if it was routed around. */
+  forget(agent: number): boolean {
+    this.#trials.delete(agent);
+    return this.#avoided.delete(agent);
+  }
+
   #avoid(spiking: readonly number[], nowMs: number): readonly number[] {
     const newlyAvoided: number[] = [];
     for (const agent of spiking) {

@@ -19,6 +19,11 @@ export class UrgentShare {
     this.#sent = new Uint8Array(rows);
   }
 
+  /** Gives the next sender in a row a whole quota. */
+  forget(sender: number): void {
+    if (sender < this.#sendersEnd) this.#sent[sender] = 0;
+  }
+
   /** Counts a message from `sender` and returns true, unless the sender has used up its quota. */
   takes(sender: number, nowMs: number): boolean {
     if (nowMs >= this.#endsMs) {

@@ -93,7 +93,7 @@ export class Agenda {
   readonly keeping: RecordKeeping;
   readonly #ports: AgendaPorts;
   readonly #surveys: SelectionSurveys;
-  readonly #catchUp: CatchUp;
+  readonly catchUp: CatchUp;
   readonly #schedules: Schedules;
   readonly #occurrences: Occurrences;
   readonly #ends: OccurrenceEnds;
@@ -166,7 +166,7 @@ export class Agenda {
     this.sender = sender;
     this.line = line;
     this.keeping = keeping;
-    this.#catchUp = catchUp;
+    this.catchUp = catchUp;
     this.#ends = ends;
     this.#occurrenceKeeping = occurrenceKeeping;
     this.#withdrawals = withdrawals;
@@ -232,7 +232,7 @@ export class Agenda {
 
   /** Lets the agents that are back catch up. Call it before any operation begins, which would otherwise overtake that. */
   sendMissed(): void {
-    if (!this.#isHeld() && !this.#schedules.isSettling) this.#catchUp.sendDue();
+    if (!this.#isHeld() && !this.#schedules.isSettling) this.catchUp.sendDue();
   }
 
   /** Throws InvalidOptionError if a schedule's selection or payload is wrong. Call it when the workers have published the kinds. */
@@ -297,7 +297,7 @@ export class Agenda {
     this.#ends.begin();
     this.#withdrawals.begin();
     this.#inheritedOccurrences.begin();
-    for (const record of store.records) this.#catchUp.adopt(record);
+    for (const record of store.records) this.catchUp.adopt(record);
     // On several nodes, another node may have led meanwhile, and know better.
     for (const attempt of inherited.attempts)
       if (this.nodes === undefined || open.entryOf(attempt.request.id ?? ""))
@@ -381,7 +381,7 @@ export class Agenda {
     for (const record of this.store.records)
       if (record.schedule !== undefined) this.#occurrenceKeeping.detachUnsent(record, error);
     this.line.abandon(({ entry }) => (entry.isStored ? ifStored : error));
-    this.#catchUp.abandon(error);
+    this.catchUp.abandon(error);
     this.store.clear();
   }
 
@@ -450,8 +450,8 @@ export class Agenda {
       "warn",
       "could not list the agents that have yet to catch up",
     );
-    if (this.nodes !== undefined) this.#catchUp.sendDueOnAllNodes(isHeld).catch(failed);
-    if (!isHeld()) this.#catchUp.loadMissing(isHeld).catch(failed);
+    if (this.nodes !== undefined) this.catchUp.sendDueOnAllNodes(isHeld).catch(failed);
+    if (!isHeld()) this.catchUp.loadMissing(isHeld).catch(failed);
   }
 
   /** A stop ends operations that the next start resumes. */

@@ -1,5 +1,6 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { kindOfName } from "../../api/named/name.ts";
+import { isVacantPlace } from "../../coordination/registry/place-departures.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { logFailure } from "../../platform/log-failure.ts";
@@ -99,6 +100,29 @@ export class CatchUp {
     const missed = this.#track(record, agents, missing, true);
     // With counts, its first pass has ended, and what is open is a later one.
     if (missing.selected > 0) missed.isEarly = true;
+    // The process may have ended between a removal and `forget`.
+    const { view } = this.#ports.thread;
+    this.#forgetIn(
+      missed,
+      [...agents.rows].filter((row) => isVacantPlace(view, row)),
+    );
+  }
+
+  /** Ends the catching up of the agents that have left these rows; true if any was missing. */
+  forget(rows: Iterable<number>): boolean {
+    let wasMissing = false;
+    for (const missed of this.#missed.values())
+      wasMissing = this.#forgetIn(missed, rows) || wasMissing;
+    if (wasMissing) this.#ports.wake();
+    return wasMissing;
+  }
+
+  #forgetIn(missed: Missed, rows: Iterable<number>): boolean {
+    const before = missed.agents.size;
+    for (const row of rows) missed.agents.rows.delete(row);
+    if (missed.agents.size === before) return false;
+    this.#store(missed);
+    return true;
   }
 
   #track(
@@ -132,6 +156,7 @@ export class CatchUp {
     for (const row of skipped) {
       const name = selector.nameAt(row);
       if (name === undefined && isNamedRow(this.#ports.thread.view.topology, row)) continue;
+      if (isVacantPlace(this.#ports.thread.view, row)) continue;
       agents.add(row, name);
       isChanged = true;
     }
@@ -376,7 +401,8 @@ export class CatchUp {
         operation: entry.id,
       })(error);
       if (entry.gathers.length === sentBefore)
-        for (const [i, row] of rows.entries()) agents.add(row, names[i]);
+        for (const [i, row] of rows.entries())
+          if (!isVacantPlace(thread.view, row)) agents.add(row, names[i]);
     } finally {
       missed.passes--;
       this.#ports.wake();

@@ -1,5 +1,6 @@
 import { assert, test } from "vitest";
 import type { ThreadView } from "../../actors/thread/memory.ts";
+import { PlaceDepartures } from "../../coordination/registry/place-departures.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import { ROW_FLOATS } from "../../mailbox/operation-frame.ts";
 import type { Gather } from "../orchestrator/gather.ts";
@@ -29,7 +30,11 @@ function gatherOf(operation: number): Gather {
 test("per-agent times are dropped from only the oldest operations when they exceed the byte limit", async () => {
   const view = { topology } as ThreadView;
   const clock = { nowMs: () => 3 };
-  const trace = operationHistory(view, gathers as unknown as ScatterGather, clock);
+  const trace = operationHistory(
+    { view, departures: new PlaceDepartures(view) },
+    gathers as unknown as ScatterGather,
+    clock,
+  );
   const bytes = topology.agents * ROW_FLOATS * 4;
   const fit = Math.floor(MAX_ROW_BYTES / bytes);
   const operations = Array.from({ length: fit + 2 }, (_, operation) => gatherOf(operation));

@@ -1,11 +1,12 @@
 import { datedOperationTrace } from "../../actors/inspection/dated-traces.ts";
 import { operationIdOf } from "../../actors/sending/shared-payloads.ts";
 import { isName, nameMember, rowAddressOf, rowIn } from "../../actors/thread/addresses.ts";
-import type { ThreadView } from "../../actors/thread/memory.ts";
+import type { ThreadContext } from "../../actors/thread/context.ts";
 import { checkWholeNumber, MeshError } from "../../api/actor/errors.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import type { OperationTrace, Traces } from "../../api/services/trace-api.ts";
 import { defined } from "../../coordination/primitives/values.ts";
+import type { PlaceDepartures } from "../../coordination/registry/place-departures.ts";
 import {
   countEarlier,
   type EarlierOutcomes,
@@ -43,7 +44,7 @@ interface Remembered extends TierRecord, Pick<OperationTrace, "verb" | "strategy
 
 /** Keeps the traces of running and recently ended operations, and returns their reader. */
 export function operationHistory(
-  view: ThreadView,
+  { view, departures }: Pick<ThreadContext, "view" | "departures">,
   gathers: ScatterGather,
   clock: Clock,
 ): Traces["operation"] {
@@ -92,6 +93,7 @@ export function operationHistory(
       arrivalMs: plan.arrivalMs,
       gateMs: strategy === "wave" && openedMs > 0 ? openedMs : undefined,
       endedMs,
+      addressOf: addressesAt(departures, gather.departures),
       shares: Array.from(shares.values(), shareRecord),
       // Later operations overwrite the marks of one that has ended.
       marks:
@@ -145,6 +147,11 @@ export function operationHistory(
       })),
     });
   };
+}
+
+/** Apart from its caller, whose scope would keep the operation's payload in memory. */
+function addressesAt(departures: PlaceDepartures, count: number): (row: number) => string {
+  return (row) => departures.addressAtCount(row, count);
 }
 
 /** Copies only the traced fields, so that the share can be collected and its rows dropped later. */

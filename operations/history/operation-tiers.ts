@@ -26,9 +26,9 @@ import {
   markIn,
   type OperationMark,
 } from "../../coordination/registry/operation-mark.ts";
-import { addressOf, clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
+import { addressOf, sectorAddress } from "../../coordination/topology/address.ts";
 import type { IndexRange } from "../../coordination/topology/placement.ts";
-import { clusterOf, type Topology } from "../../coordination/topology/topology.ts";
+import { clusterOf, leadOf, type Topology } from "../../coordination/topology/topology.ts";
 import {
   ROW_ACT_ERROR,
   ROW_LEAD,
@@ -53,6 +53,8 @@ export interface TierRecord {
   /** T; 0 means as soon as possible. */
   readonly arrivalMs: number;
   readonly shares: readonly ShareRecord[];
+  /** The address that an agent's or a lead's row had at the start. Default: its present one. */
+  readonly addressOf?: (row: number) => string;
   /** The registry's current per-agent marks; undefined for an ended operation, where only reports count. */
   readonly marks?: Uint8Array | undefined;
 }
@@ -94,7 +96,7 @@ export function tiersOf(record: TierRecord, topology: Topology): SectorTier[] {
     for (const times of all)
       getOrCreate(byCluster, clusterOf(topology, times.agent), () => []).push(times);
     const clusters = Array.from(byCluster, ([cluster, agents]) =>
-      hopOf(clusterAddress(topology, cluster), agents),
+      hopOf(addressAt(record, topology, leadOf(topology, cluster)), agents),
     );
     const { takenMs, plannedMs, reportedMs, arrivedMs } = share;
     const hop: SectorHop = {
@@ -155,17 +157,26 @@ export function slowestPaths(
     }
   }
   const paths = slowest.map((times) =>
-    pathOf(times, tiers[record.shares.indexOf(times.share)], topology),
+    pathOf(record, times, tiers[record.shares.indexOf(times.share)], topology),
   );
   return { paths, total };
 }
 
-function pathOf(times: AgentTimes, tier: SectorTier, topology: Topology): AgentPath {
+function addressAt(record: TierRecord, topology: Topology, row: number): string {
+  return record.addressOf?.(row) ?? addressOf(topology, row);
+}
+
+function pathOf(
+  record: TierRecord,
+  times: AgentTimes,
+  tier: SectorTier,
+  topology: Topology,
+): AgentPath {
   const { agent, mark, plannedMs, sentMs, readyMs, actedMs } = times;
   const known = Object.entries({ plannedMs, sentMs, readyMs, actedMs });
-  const lead = clusterAddress(topology, clusterOf(topology, agent));
+  const lead = addressAt(record, topology, leadOf(topology, clusterOf(topology, agent)));
   return {
-    address: addressOf(topology, agent),
+    address: addressAt(record, topology, agent),
     outcome: OUTCOMES[mark],
     sector: tier.hop,
     cluster: tier.clusters.find(({ address }) => address === lead) as ClusterHop,

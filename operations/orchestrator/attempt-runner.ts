@@ -2,6 +2,7 @@ import { operationIdOf } from "../../actors/sending/shared-payloads.ts";
 import { slowdownOf, workerTimeMs } from "../../actors/thread/worker-time.ts";
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { ResumeOptions } from "../../api/mesh/operation-api.ts";
+import { isVacantPlace } from "../../coordination/registry/place-departures.ts";
 import { isPerson } from "../../coordination/registry/timing-class.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import { wallOffsetMs } from "../../platform/clock.ts";
@@ -195,6 +196,8 @@ export class AttemptRunner {
         const facts: OutcomeFacts = {
           topology: view.topology,
           names: view.names,
+          addressOf: (row) =>
+            thread.departures.addressAtCount(row, attempt.departures ?? ended.departures),
           classOf: view.registry.class,
           isPerson: (agent) => isPerson(view.registry, agent),
           windowMs: settings.windowMs,
@@ -271,6 +274,9 @@ export class AttemptRunner {
         wallOffsetMs: wallOffsetMs(thread.ports.clock),
         workMs,
         isOvertaken,
+        hasLeft: (agent) =>
+          isVacantPlace(thread.view, agent) ||
+          thread.departures.hasLeftSince(agent, attempt.departures ?? 0),
       });
     };
     const entry = new OperationEntry(operationIdOf(gather.plan.facts), askedOf(attempt));

@@ -93,7 +93,11 @@ export class Broadcaster {
         }
         const selected = addressed + skipped;
         const skippedBy = skippedByOf(ended, skippedBySectors(thread.view, ended));
-        const refusals = refusalsOf([ended], thread.view);
+        const refusals = refusalsOf([ended], {
+          topology: thread.view.topology,
+          names: thread.view.names,
+          addressOf: (row) => thread.departures.addressAtCount(row, ended.departures),
+        });
         const counts = { selected, addressed, ready, conflict, transit, skipped, skippedBy };
         resolve({ ...counts, ...devices, refused: refusals.length, refusals, elapsedMs });
       };

@@ -27,6 +27,7 @@ import {
   FLAG_PROCESSING_MEASURED,
 } from "../../coordination/registry/registry.ts";
 import { isPerson } from "../../coordination/registry/timing-class.ts";
+import { addressOf } from "../../coordination/topology/address.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { isUsuallyInTime, LeadTimes, outstandingWork, queuedWork } from "../sector/lead-times.ts";
 import { type TimedAction, timedActionOf } from "../sector/timed-action.ts";
@@ -185,7 +186,9 @@ export class Forecasts {
       quorumProbability:
         scheduled === 0 || needed > scheduled ? 0 : quorumProbability(inWindow, needed),
       earliestQuorumMs,
-      skips: skips.slice(0, limit).map((skip) => skipPlan(skip, this.#view.topology)),
+      skips: skips
+        .slice(0, limit)
+        .map((skip) => skipPlan(skip, addressOf(this.#view.topology, skip.agent))),
     };
   }
 

@@ -1,5 +1,5 @@
 import { operationIdOf } from "../../actors/sending/shared-payloads.ts";
-import { type AddressView, addressIn, nameMember } from "../../actors/thread/addresses.ts";
+import { type AddressView, nameMember } from "../../actors/thread/addresses.ts";
 import { optionsOf } from "../../actors/thread/call-options.ts";
 import type { Compensation, MeshMessage } from "../../api/actor/message.ts";
 import type {
@@ -35,6 +35,8 @@ import { type Skip, skipPlan } from "./skips.ts";
 export interface OutcomeFacts extends AddressView, Pick<GatherResult, "elapsedMs" | "quorumMs"> {
   /** The class of each row, in which a device has that of its kind. Default: that of the topology. */
   readonly classOf?: ArrayLike<number>;
+  /** The address of a row's agent when the operation began. Default: that of its present agent. */
+  readonly addressOf?: (row: number) => string;
   /** Whether an agent is a person. Default: none is. */
   readonly isPerson?: (agent: number) => boolean;
   readonly windowMs: number;
@@ -61,7 +63,7 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
   const addressed = sentTo - counts.skipped;
   const { ready, conflict } = counts;
   const refusals = refusalsOf(gathers, facts);
-  const { skippedBy, windowMs, topology } = facts;
+  const { skippedBy, windowMs } = facts;
   const { skipped, unavailable } = totalSkips(skippedBy);
   const skippedPeople = facts.skips.filter(
     ({ agent, reason }) => reason === "insufficient_lead_time" && facts.isPerson?.(agent),
@@ -123,7 +125,7 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
     get conflicts() {
       return gathers.flatMap(({ conflicts }) =>
         conflicts.map(({ agent, detail }) => ({
-          address: addressOf(topology, agent),
+          address: addressAt(facts, agent),
           ...nameMember(facts, agent, plan.createdMs),
           detail,
         })),
@@ -136,17 +138,28 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
 }
 
 /** The refusals of agents that their sectors have reported too, so that the counts add up. */
-export function refusalsOf(gathers: readonly Gather[], view: AddressView): RefusalReport[] {
+export function refusalsOf(
+  gathers: readonly Gather[],
+  view: AddressView & Pick<OutcomeFacts, "addressOf">,
+): RefusalReport[] {
   const { agentsPerSector } = view.topology;
   const reports: RefusalReport[] = [];
   for (const { refusals, shares } of gathers) {
     for (const [agent, { code, message }] of refusals) {
       const share = shares.get(Math.floor(agent / agentsPerSector));
       if (share?.has(ProgressMap.FAILED, agent % agentsPerSector) === true)
-        reports.push({ address: addressIn(view, agent), code, message });
+        reports.push({
+          address: view.names?.nameOf(agent) ?? addressAt(view, agent),
+          code,
+          message,
+        });
     }
   }
   return reports;
+}
+
+function addressAt(facts: Pick<OutcomeFacts, "topology" | "addressOf">, row: number): string {
+  return facts.addressOf?.(row) ?? addressOf(facts.topology, row);
 }
 
 function sumOf(gathers: readonly Gather[]): GatherCounts {
@@ -217,7 +230,7 @@ function* agentsOf(gathers: readonly Gather[], facts: OutcomeFacts): Iterable<Ag
         const agent = share.sector * topology.agentsPerSector + bit;
         const from = place++ * ROW_FLOATS;
         const row = timed ? share.rows?.subarray(from, from + ROW_FLOATS) : undefined;
-        const address = addressOf(topology, agent);
+        const address = addressAt(facts, agent);
         yield { gather, share, bit, agent, address, row, skip: skips.get(agent) };
       }
     }
@@ -226,7 +239,7 @@ function* agentsOf(gathers: readonly Gather[], facts: OutcomeFacts): Iterable<Ag
 
 function* plansOf(gathers: readonly Gather[], facts: OutcomeFacts): Iterable<AgentPlan> {
   for (const { gather, address, row, skip } of agentsOf(gathers, facts)) {
-    if (skip !== undefined) yield skipPlan(skip, facts.topology);
+    if (skip !== undefined) yield skipPlan(skip, address);
     else if (row !== undefined && !Number.isNaN(row[ROW_LEAD])) {
       yield {
         status: "SCHEDULED",
@@ -238,7 +251,7 @@ function* plansOf(gathers: readonly Gather[], facts: OutcomeFacts): Iterable<Age
       };
     }
   }
-  for (const skip of facts.leftOut) yield skipPlan(skip, facts.topology);
+  for (const skip of facts.leftOut) yield skipPlan(skip, addressAt(facts, skip.agent));
 }
 
 function* outcomesOf(gathers: readonly Gather[], facts: OutcomeFacts): Iterable<AgentOutcome> {
@@ -262,7 +275,7 @@ function* outcomesOf(gathers: readonly Gather[], facts: OutcomeFacts): Iterable<
     };
   }
   for (const { agent, reason } of facts.leftOut) {
-    const address = addressOf(facts.topology, agent);
+    const address = addressAt(facts, agent);
     const name = nameMember(facts, agent, gathers[0].plan.createdMs);
     yield { address, ...name, state: 0, skipped: true, reason, failed: false };
   }

@@ -304,6 +304,8 @@ export class Gather {
   timer = 0;
   /** Its place in the order of operations: its T, or without one its start, ms since the epoch. */
   dueMs = 0;
+  /** `PlaceDepartures.count` when it was sent. */
+  departures = 0;
   /** The reason, if the caller or the mesh has aborted the operation. */
   cancelled: unknown;
   /** What was called, and the selected agents that are in no share. Undefined for a part of another node's operation. */

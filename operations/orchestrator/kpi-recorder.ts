@@ -102,6 +102,12 @@ export class KpiRecorder extends KpiStats {
     for (const bit of bitsOf(ready)) times[bit] = endedMs;
   }
 
+  /** Discards when the agent that has left a row was READY. */
+  forget(row: number, agentsPerSector: number): void {
+    const times = this.#readyMs.get(Math.floor(row / agentsPerSector));
+    if (times !== undefined) times[row % agentsPerSector] = Number.NEGATIVE_INFINITY;
+  }
+
   /** When the last cascade ended in which an agent of these shares was READY, ms; undefined if there was none. */
   lastReadyMs(shares: Iterable<Pick<SectorShare, "sector" | "map">>): number | undefined {
     let lastMs = Number.NEGATIVE_INFINITY;

@@ -3,7 +3,7 @@ import type { AvoidedRoute, Routes } from "../../api/mesh/operation-api.ts";
 import { ArgumentError } from "../../coordination/primitives/check.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import type { CapabilityTable } from "../../coordination/registry/capability.ts";
-import type { RouteTable } from "../../coordination/routing/routes.ts";
+import type { AvoidedTarget, RouteTable } from "../../coordination/routing/routes.ts";
 import type { AvoidedNames } from "./avoided-names.ts";
 
 /** Maximum characters of a route's reason, which is stored with it. */
@@ -68,6 +68,13 @@ export class MeshRoutes implements Routes {
     return wasAvoided;
   }
 
+  /** Ends the routes and holds of the agents and clusters that have left these rows, and returns them. */
+  forget(rows: ReadonlySet<number>): readonly AvoidedTarget[] {
+    const ended = this.#table.forget(rows);
+    if (ended.length > 0) this.#onChange();
+    return ended;
+  }
+
   #onChange(): void {
     for (const listener of this.listeners) listener();
   }
@@ -101,7 +108,7 @@ export class MeshRoutes implements Routes {
   }
 
   /**
-   * Restores another mesh's avoided routes, except for capabilities that this mesh lacks. Holds for conflicts are
+   * Restores another mesh's avoided routes, except for capabilities and members that this mesh lacks. Holds for conflicts are
    * skipped: the conflict log restores them.
    */
   adopt(routes: readonly AvoidedRoute[]): void {
@@ -109,6 +116,7 @@ export class MeshRoutes implements Routes {
       const { target, capability, conflictId } = route;
       if (conflictId !== undefined) continue;
       if (capability !== undefined && this.#capabilities.bitOf(capability) < 0) continue;
+      if (!target.includes(":") && this.#table.isLostName(target)) continue;
       // A name is not checked: its kind may not be loaded yet, or be known only to another node.
       if (!target.includes(":") || this.names !== undefined) this.#add(route);
     }

@@ -41,6 +41,8 @@ export interface Attempt extends Routed {
   readonly next?: CutClasses;
   /** For a priority-first cascade: the conditions at the start of this phase. */
   readonly turn?: ClassTurn;
+  /** `PlaceDepartures.count` when its agents were selected. Default: 0, for one that an earlier process began. */
+  readonly departures?: number;
   /** For a retry: the identity of the first attempt. */
   readonly root?: { readonly operation: number; readonly messageId: string };
 }
@@ -189,6 +191,8 @@ export interface RetryFacts {
   workMs(agents: Int32Array): number;
   /** Whether a later operation has reached an agent, or is about to. */
   isOvertaken(agent: number): boolean;
+  /** Whether the agent that was selected in this row has left. */
+  hasLeft(agent: number): boolean;
 }
 
 /**
@@ -199,30 +203,33 @@ export function attemptAfter(
   attempt: Attempt,
   gather: Gather,
   options: ResumeOptions,
-  { selector, nowMs, wallOffsetMs, workMs, isOvertaken }: RetryFacts,
+  { selector, nowMs, wallOffsetMs, workMs, isOvertaken, hasLeft }: RetryFacts,
 ): Attempt {
   const { settings, plan } = attempt;
   // Use the current routes: a breaker may have opened or closed meanwhile.
   const route = (all: Int32Array): Routed =>
     selector.route(
-      pickAgents(all, (agent) => !isOvertaken(agent)),
+      pickAgents(all, (agent) => !isOvertaken(agent) && !hasLeft(agent)),
       settings.select,
       plan.requiresCapabilities,
     );
   const late = [...gather.shares.values()].flatMap((share) =>
     share.late.map((bit) => share.sector * share.agents + bit),
   );
-  const unfinished = unfinishedAgents(attempt, gather);
+  const undone = unfinishedAgents(attempt, gather);
+  const unfinished = pickAgents(undone, (agent) => !hasLeft(agent));
   const { agents, shut } = route(unfinished);
   const nothingLeft = (why: string): Error => new MeshError("MESH_NOTHING_LEFT", `resume: ${why}`);
-  if (unfinished.length === 0) throw nothingLeft("every agent was READY or in CONFLICT");
+  if (undone.length === 0) throw nothingLeft("every agent was READY or in CONFLICT");
+  if (unfinished.length === 0)
+    throw nothingLeft(`all ${undone.length} remaining agents were removed`);
   if (agents.length + shut.length === 0)
     throw nothingLeft(
       `a later operation has reached all ${unfinished.length} remaining agents, and this one would undo it`,
     );
   if (agents.length === 0)
     throw nothingLeft(`traffic is blocked to all ${shut.length} remaining agents`);
-  const { kind, wasWave, mayRepeat } = attempt;
+  const { kind, wasWave, mayRepeat, departures } = attempt;
   const asked = { payload: plan.payload, at: options.at ?? "now" };
   const root = attempt.root ?? {
     operation: gather.operation,
@@ -234,7 +241,7 @@ export function attemptAfter(
     : Math.max(Math.ceil(2 * workMs(agents)), settings.windowMs);
   return {
     kind,
-    ...defined({ wasWave, mayRepeat }),
+    ...defined({ wasWave, mayRepeat, departures }),
     plan: { ...plan, at: planOperation(asked, nowMs, wallOffsetMs).at },
     settings: {
       ...settings,

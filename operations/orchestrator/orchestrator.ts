@@ -145,6 +145,7 @@ export class Orchestrator {
       plan,
       settings,
       ...routed,
+      departures: this.#ports.thread.departures.count,
       kind,
       isWave: isWave && hasGate,
       ...(isWave && !hasGate && { wasWave: true }),

@@ -1,4 +1,6 @@
+import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
+import { isVacantPlace } from "../../coordination/registry/place-departures.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { aheadMsOf, OperationFlag } from "../../mailbox/operation-frame.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
@@ -18,12 +20,15 @@ export class ReachedAgents implements GatherWatcher {
   /** By row: the hash of the named agent that was in it. */
   readonly #hashes: Int32Array;
 
-  constructor(view: ThreadView, gathers: ScatterGather) {
+  constructor({ view, departures }: ThreadContext, gathers: ScatterGather) {
     this.#view = view;
     this.#gathers = gathers;
     this.#dueMs = new Float64Array(view.topology.agents);
     this.#hashes = new Int32Array(view.topology.agents);
     gathers.watch(this);
+    departures.onAgent((row) => {
+      this.#dueMs[row] = 0;
+    });
   }
 
   ended(gather: Gather, end: GatherEnd): void {
@@ -43,7 +48,7 @@ export class ReachedAgents implements GatherWatcher {
 
   /** Notes that an operation that was due at `dueMs`, ms since the epoch, has reached an agent. */
   note(row: number, dueMs: number): void {
-    if (this.isAfter(row, dueMs)) return;
+    if (this.isAfter(row, dueMs) || isVacantPlace(this.#view, row)) return;
     this.#dueMs[row] = dueMs;
     this.#hashes[row] = this.#hashAt(row);
   }

@@ -45,7 +45,8 @@ export class Resends {
     if (this.#attempts.has(operation)) return Promise.resolve({ kind: "damaged-again" });
     const out = this.#gathers.gatherOf(operation);
     const damaged = this.#damaged.get(operation) ?? (out && this.#remember(out));
-    if (damaged === undefined) return Promise.resolve({ kind: "forgotten" });
+    if (damaged === undefined || this.#hasLeft(agent, damaged.gather))
+      return Promise.resolve({ kind: "forgotten" });
     const known = damaged.sent.get(agent);
     if (known !== undefined) return known;
     const { nowMs } = this.#thread.ports.clock;
@@ -54,6 +55,10 @@ export class Resends {
     const hash = hexOf(digestOf(this.#thread.codec.encodeBytes([payload, facts])));
     if (hash !== promised.toLowerCase()) return Promise.resolve({ kind: "changed", hash });
     return this.#send(damaged, agent, nowMs());
+  }
+
+  #hasLeft(agent: number, { departures }: Gather): boolean {
+    return this.#thread.departures.hasLeftSince(agent, departures);
   }
 
   #remember(gather: Gather): Damaged {
@@ -67,7 +72,8 @@ export class Resends {
   #send({ gather, sent }: Damaged, agent: number, nowMs: number): Promise<Resend> {
     const agents = new Set([agent]);
     for (const { agent: other, detail } of gather.conflicts)
-      if (detail.type === "HASH_MISMATCH" && !sent.has(other)) agents.add(other);
+      if (detail.type === "HASH_MISMATCH" && !sent.has(other) && !this.#hasLeft(other, gather))
+        agents.add(other);
     const shares = this.#gathers.sharesOf(Int32Array.from(agents));
     const operation = this.#gathers.nextOperation();
     if (this.#attempts.size >= MAX_REMEMBERED) this.#attempts.clear();

@@ -142,6 +142,7 @@ export class ScatterGather {
     const values = wantsValues ? new AgentValues(view.topology.agentsPerSector) : undefined;
     const gather = new Gather(operation, plan, shares, stored, gate, values);
     gather.dueMs = plan.firstDueMs ?? plan.facts.request?.dateMs ?? this.#dueMsOf(plan);
+    gather.departures = this.#thread.departures.count;
     this.#gathers.set(operation, { gather, listener });
     this.#keepHiddenClasses(gather, stored);
     this.#setTimeout(gather, 0);

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { PlaceDepartures } from "../../coordination/registry/place-departures.ts";
 import { createRegistry, registryBytes } from "../../coordination/registry/registry.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import { SectorShare } from "./gather.ts";
@@ -9,7 +10,8 @@ function streaksOf(agents: number) {
   const registry = createRegistry(new ArrayBuffer(registryBytes(topology.rows)), topology.rows);
   const lines = [];
   const log = { warn: (fields, text) => lines.push({ ...fields, text }) };
-  const thread = { view: { topology, registry }, ports: { log }, nowMs: 1 };
+  const view = { topology, registry };
+  const thread = { view, departures: new PlaceDepartures(view), ports: { log }, nowMs: 1 };
   const record = skipStreakLog(thread);
   const share = new SectorShare(0, agents);
   share.addAll(agents);

@@ -2,6 +2,7 @@ import { operationIdOf } from "../../actors/sending/shared-payloads.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { describeSkips } from "../../api/mesh/skip-counts.ts";
+import { isVacantPlace } from "../../coordination/registry/place-departures.ts";
 import { isPerson } from "../../coordination/registry/timing-class.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { Gather } from "./gather.ts";
@@ -21,6 +22,7 @@ export function skipStreakLog(
   /** By row: its skips in a row, or Infinity once they are logged. */
   const streaks = new Map<number, number>();
   let quietUntilMs = 0;
+  thread.departures.onAgent((agent) => streaks.delete(agent));
 
   /** Records a finished operation, which reached all of its agents but `skips`. */
   return function record({ shares, plan }: Gather, skips: readonly Skip[]): void {
@@ -33,6 +35,7 @@ export function skipStreakLog(
       if (share?.addresses(agent % agentsPerSector) && !skipped.has(agent)) streaks.delete(agent);
     }
     const due = skips.filter(({ agent, reason }) => {
+      if (isVacantPlace(view, agent)) return false;
       // People are expected to miss a T that was chosen for machines.
       if (reason === "insufficient_lead_time" && isPerson(view.registry, agent)) return false;
       const streak = (streaks.get(agent) ?? 0) + 1;

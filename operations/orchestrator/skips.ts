@@ -6,8 +6,6 @@ import { popCount } from "../../coordination/primitives/bitmap.ts";
 import { isOver, QUARANTINED } from "../../coordination/registry/agent-state.ts";
 import { ABSENT } from "../../coordination/registry/presence.ts";
 import { CIRCUIT_MARKS, FROZEN_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
-import { addressOf } from "../../coordination/topology/address.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
 import {
   ABSENT_LEAD,
   ROW_CONFIDENCE,
@@ -129,10 +127,9 @@ export function countSkips(skips: readonly Skip[]): SkipCounts {
 
 /** A skip as an entry of `plan()` or of a forecast. */
 export function skipPlan(
-  { agent, reason, wouldNeedMs = Number.NaN, availableMs = Number.NaN }: Skip,
-  topology: Topology,
+  { reason, wouldNeedMs = Number.NaN, availableMs = Number.NaN }: Skip,
+  address: string,
 ): Extract<AgentPlan, { readonly status: "SKIP" }> {
-  const address = addressOf(topology, agent);
   if (reason !== "insufficient_lead_time") return { status: "SKIP", address, reason };
   return { status: "SKIP", address, reason, wouldNeedMs, availableMs };
 }

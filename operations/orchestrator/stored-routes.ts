@@ -1,4 +1,6 @@
 import type { Log } from "../../api/actor/ports.ts";
+import { isVacantPlace, type PlaceView } from "../../coordination/registry/place-departures.ts";
+import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { logFailure } from "../../platform/log-failure.ts";
 import { type MeshRoutes, routeKeyOf } from "./mesh-routes.ts";
 import type { OperationJournal, Unfinished } from "./operation-journal.ts";
@@ -6,6 +8,7 @@ import { recordOfRoutes } from "./operation-record.ts";
 
 /** Dependencies of {@link StoredRoutes}. */
 export interface StoredRoutesPorts {
+  readonly view: PlaceView;
   readonly routes: MeshRoutes;
   readonly journal: OperationJournal;
   readonly log: Log;
@@ -27,11 +30,26 @@ export class StoredRoutes {
 
   /** Applies the previous process's routes, and stores them together with those of a mesh snapshot. */
   restore(records: Unfinished["routes"]): void {
-    const { routes, journal } = this.#ports;
-    routes.adopt([...records.values()].flat());
+    const { view, routes, journal, log } = this.#ports;
+    const stored = [...records.values()].flat();
+    routes.adopt(stored);
+    // The process may have ended between a removal and the end of its routes.
+    const rows = routes.places().map(({ target }) => indexOfAddress(view.topology, target));
+    routes.forget(new Set(rows.filter((row) => row >= 0 && isVacantPlace(view, row))));
+    const kept = new Set(routes.list().map(routeKeyOf));
+    const targets = stored
+      .filter((each) => !kept.has(routeKeyOf(each)))
+      .map(({ target }) => target);
+    if (targets.length > 0)
+      log.info({ targets }, "routes have ended, because their targets no longer exist");
     this.#write();
     // Only now, so that no crash finds the journal without them.
     for (const number of records.keys()) journal.forget(number);
+  }
+
+  /** Passes the latest changes to the journal now. */
+  flush(): void {
+    if (this.#isStale) this.#write();
   }
 
   /** A loop of changes is compared once. No timer, because a stop would not wait for it. */

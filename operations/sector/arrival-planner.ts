@@ -96,6 +96,17 @@ export class ArrivalPlanner implements TurnTimings {
     this.#payloadReader = payloadReader;
     this.#turnRunner = turnRunner;
     this.selfReported = new SelfReportedTiming(thread, this);
+    thread.departures.onAgent((agent) => {
+      if (!this.#covers(agent)) return;
+      this.#leads?.forget(agent);
+      this.selfReported.forget(agent);
+      thread.view.workMs[agent] = 0;
+    });
+    const { agentsPerCluster } = thread.view.topology;
+    thread.departures.onCluster((cluster) => {
+      const agent = cluster * agentsPerCluster;
+      if (this.#covers(agent)) this.#leads?.forgetClusterOf(agent);
+    });
   }
 
   /** Opens the estimates of this thread's agents, including what an earlier incarnation learned. */

@@ -7,6 +7,7 @@ import {
   type Estimates,
   Evidence,
   forgetArrivals,
+  forgetClusterArrivals,
 } from "../../coordination/prediction/estimates.ts";
 import {
   createPredictor,
@@ -133,6 +134,9 @@ export class LeadTimes {
   readonly #freshMs: number;
   /** Discards an agent's general estimate; undefined for the simpler predictors. */
   readonly #forget: ((index: number) => void) | undefined;
+  /** Discards the priors of the cluster of the agent with this index; undefined in the same cases. */
+  readonly #forgetCluster: ((index: number) => void) | undefined;
+  readonly #memory: SharedArrayBuffer;
   readonly #weighed: Load = { tMs: 0.5, weight: 0.5, queuedWork: 0.5 };
 
   constructor(plan: MeshPlan, view: ThreadView, thread: number) {
@@ -145,9 +149,30 @@ export class LeadTimes {
     if (plan.predictor === "arrival") {
       const columns = arrivalColumns(plan.memory.arrivals[thread], to - from);
       this.#forget = (index) => forgetArrivals(columns, index);
+      this.#forgetCluster = (index) =>
+        forgetClusterArrivals(columns, Math.floor(index / view.topology.agentsPerCluster));
     }
+    this.#memory = plan.memory.arrivals[thread];
     this.#registry = view.registry;
     this.#freshMs = FRESH_HEARTBEATS * plan.heartbeatMs;
+  }
+
+  /** Discards all that is known of a fixed agent, because it has left. */
+  forget(agent: number): void {
+    const index = agent - this.from;
+    const { predictor, evidence } = this.general;
+    evidence.forget(index);
+    if (this.#forget !== undefined) this.#forget(index);
+    // The simpler predictors have only a row for each agent.
+    else
+      new Uint8Array(this.#memory, index * predictor.bytesPerAgent, predictor.bytesPerAgent).fill(
+        0,
+      );
+  }
+
+  /** Discards what the agents of this agent's cluster have shown of a new one, because the cluster has left. */
+  forgetClusterOf(agent: number): void {
+    this.#forgetCluster?.(agent - this.from);
   }
 
   /** Whether the agent has been measured often enough in an action for its lead time to be relied on. */

@@ -39,6 +39,11 @@ export class SelfReportedTiming {
     this.#reports = new SelfReports(this.#agents);
   }
 
+  /** Discards the history of one of this thread's agents. */
+  forget(agent: number): void {
+    this.#reports.forget(agent - this.#firstAgent);
+  }
+
   /** Records the result of a probe. */
   probed(agent: number, { rttMs, processingMs }: Probe): void {
     if (this.#isInflated(agent, { rttMs, processingMs })) return;

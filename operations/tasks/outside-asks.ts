@@ -12,7 +12,6 @@ import { writeMeaning } from "../../coordination/conflicts/written-value.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { tagOf } from "../../coordination/registry/child-ref.ts";
 import { contradicting } from "../../coordination/safeguards/disagreement.ts";
-import { addressOf } from "../../coordination/topology/address.ts";
 import { nowOf, type OperationPorts } from "../orchestrator/operation-ports.ts";
 
 /** Default sample size. */
@@ -72,8 +71,10 @@ export class OutsideAsks {
       throw new InvalidOptionError("sample", sample, "a whole number from 1 up");
     const needs = capability === undefined ? [] : [capability];
     const asked = this.#draw(this.#ports.selector.split(select, needs).agents, sample);
-    const { clock } = this.#ports.thread.ports;
+    const { departures, ports } = this.#ports.thread;
+    const { clock } = ports;
     const startedMs = clock.nowMs();
+    const { count } = departures;
     // A derived signal, which may have a listener for each ask without a leak warning.
     const signal = options.signal && AbortSignal.any([options.signal]);
     if (signal !== undefined) setMaxListeners(asked.length + 1, signal);
@@ -97,14 +98,16 @@ export class OutsideAsks {
         const group = groups.get(key) ?? { outcome, agents: [], count: 0 };
         groups.set(key, group);
         group.count++;
-        if (group.agents.length < NAMED)
-          group.agents.push(addressOf(this.#ports.thread.view.topology, agent));
+        if (group.agents.length < NAMED) group.agents.push(departures.addressAtCount(agent, count));
       }),
     );
     const ready = answers.length;
     const counts = { addressed: asked.length, ready, conflict: responses - ready };
     this.#ports.scoreAnswers("ask", counts, clock.nowMs() - startedMs);
-    const dissenters = selection.oneTruth === true ? contradicting(answers) : [];
+    const dissenters =
+      selection.oneTruth === true
+        ? contradicting(answers).filter(([agent]) => !departures.hasLeftSince(agent, count))
+        : [];
     const quarantined = dissenters.map(([agent]) => addressIn(this.#ports.thread.view, agent));
     if (dissenters.length > 0) this.#ports.contradicted(dissenters);
     return {

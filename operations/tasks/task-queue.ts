@@ -115,6 +115,7 @@ export class TaskQueue {
     if (this.#closed !== undefined) throw this.#closed.outcome.error;
     const nowMs = this.#ports.nowMs();
     const task = new Task(request, this.#sequence++);
+    task.departures = this.#ports.facts.departures.count;
     const line = this.#enqueue(task, nowMs);
     this.#assign([line], nowMs);
     const isAnyUp = (members: ArrayLike<number>): boolean =>
@@ -173,6 +174,11 @@ export class TaskQueue {
 
   #choiceFor(task: Task, members: ArrayLike<number>, nowMs: number): AgentChoice {
     const { facts, freshMs } = this.#ports;
+    if (task.departures !== facts.departures.count) {
+      for (const agent of task.excluded)
+        if (facts.departures.hasLeftSince(agent, task.departures)) task.excluded.delete(agent);
+      task.departures = facts.departures.count;
+    }
     const history = this.#history.of(task.request);
     const input = { facts, history, attempts: this.#attempts, freshMs, nowMs };
     return new AgentChoice(input, task, members);
@@ -196,6 +202,13 @@ export class TaskQueue {
 
   /** Takes one task out of a line, if it can. */
   #advance(line: Line, nowMs: number): boolean {
+    const error = line.pool.removal?.();
+    if (error !== undefined) {
+      const [task] = line.tasks;
+      if (task.last !== undefined || task.attempts.size > 0) this.#giveUp(task);
+      else this.#end(task, { outcome: { kind: "abandoned", error } });
+      return true;
+    }
     for (let place = 0; place < Math.min(MAX_PASSED, line.tasks.length); place++) {
       const task = line.tasks[place];
       const choices = this.#choiceFor(task, line.members, nowMs);

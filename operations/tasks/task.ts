@@ -1,5 +1,7 @@
 /** A task in the queue, its attempts, and what the queue needs to know about agents. Times are of the mesh clock. */
+
 import type { Answer } from "../../api/actor/result.ts";
+import type { PlaceDepartures } from "../../coordination/registry/place-departures.ts";
 import { Deferred } from "../../platform/promises.ts";
 
 /** The agents that may get a task. Tasks with the same `key` wait in one line. */
@@ -17,12 +19,15 @@ export interface Pool {
   statusOf(agent: number): "up" | "unconfirmed" | "down";
   /** Starts to list the members on other nodes again. */
   refresh(): void;
+  /** The error for its waiting tasks, if it is one agent or cluster and that has been removed. */
+  removal?(): Error | undefined;
 }
 
 /** What the queue knows about an agent from outside its own tasks. */
 export interface AgentFacts {
   /** Changes when the row gets another agent. */
   generationOf(agent: number): number;
+  readonly departures: Pick<PlaceDepartures, "count" | "hasLeftSince">;
   isPerson(agent: number): boolean;
   /** The number of its unfinished messages, including the running one. */
   messagesOf(agent: number): number;
@@ -126,6 +131,8 @@ export class Task {
   readonly attempts: Set<Attempt> = new Set();
   /** Agents that do not get it, or not again. */
   readonly excluded: Set<number> = new Set();
+  /** `PlaceDepartures.count` when the rows of agents that have left were last taken out of `excluded`. */
+  departures = 0;
   /** The attempts that have failed or crashed. */
   readonly failures: Attempt[] = [];
   /** How many agents were unable to do it or crashed, without being known to fail. */

@@ -80,6 +80,8 @@ export class MainOperations {
   readonly live: Live;
   readonly past: PastOperations;
   readonly traces: MessageTraces;
+  /** Resolves when the routes and the agenda, as they are now, are stored. */
+  readonly written: () => Promise<void>;
 
   constructor(outside: MainServicesPorts, main: MainOperationsParts) {
     const { plan, capabilities, clock, later, behaviors = [], peers = NO_PEERS } = outside;
@@ -98,13 +100,14 @@ export class MainOperations {
     this.resends = new Resends(thread, gathers);
 
     this.scores = new KpiRecorder(clock);
+    thread.departures.onAgent((row) => this.scores.forget(row, view.topology.agentsPerSector));
     listeners.on("circuit", (event) => this.scores.circuitChanged(clock.nowMs(), event));
     listeners.on("workerBack", ({ afterMs }) => this.scores.recovered(clock.nowMs(), afterMs));
     const records = waitingRecords(() => this.agenda.line, selector);
     const schedules = readSchedules(outside.schedules, wallNowMs(clock));
     const tally = new ScheduleTally(schedules.map(({ name }) => name));
     this.live = liveMesh(view, gathers, this.scores, clock, records, tally);
-    const operation = operationHistory(view, gathers, clock);
+    const operation = operationHistory(thread, gathers, clock);
     // Watches after `live`, because it reads each operation's result from there.
     this.past = new PastOperations(
       this.live,
@@ -116,7 +119,7 @@ export class MainOperations {
     records.watch(() => this.past.recordLast());
     gathers.watch(operationSpans(spans, view.topology));
     this.followWallClock = followWallClock(thread, gathers);
-    this.traces = messageTraces(view, {
+    this.traces = messageTraces(thread, {
       operation,
       history: (limit) => this.past.list(limit),
     });
@@ -145,7 +148,7 @@ export class MainOperations {
     this.open = new OpenOperations({ thread, gathers, journal });
     const orchestratorPorts: OrchestratorPorts = {
       ...ports,
-      reached: new ReachedAgents(view, gathers),
+      reached: new ReachedAgents(thread, gathers),
       open: this.open,
       isAdapter: (agent) => outside.adapters?.[plan.moduleOf?.[agent] ?? 0] === true,
       journal,
@@ -197,9 +200,19 @@ export class MainOperations {
     const nextNumber = (): number => gathers.nextOperation();
     const routes =
       own &&
-      new StoredRoutes({ routes: main.route, journal: own, log: thread.ports.log, nextNumber });
+      new StoredRoutes({
+        view,
+        routes: main.route,
+        journal: own,
+        log: thread.ports.log,
+        nextNumber,
+      });
     const keeper = own && new JournalKeeper(own, nextNumber, plan.maxPayloadBytes);
     agenda.store.keeper = keeper;
+    this.written = async () => {
+      routes?.flush();
+      await agenda.store.keeper?.written();
+    };
     this.unfinished = new UnfinishedOperations({
       thread,
       orchestrator,

@@ -1,26 +1,101 @@
+import type { Incidents } from "../../actors/inspection/incidents.ts";
+import type { ThreadContext } from "../../actors/thread/context.ts";
+import { MeshStoppedError } from "../../api/actor/errors.ts";
+import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
+import { emptiedLeadOf } from "../../coordination/registry/place-departures.ts";
+import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
 import type { MeshRoutes } from "../../operations/orchestrator/mesh-routes.ts";
 import type { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
+import { logFailure } from "../../platform/log-failure.ts";
+import { pauseOn } from "../../platform/promises.ts";
+import type { Freezer } from "../../storage/freeze/freezer.ts";
+import type { ConflictFacade } from "../../supervisors/conflicts/conflict-facade.ts";
+import type { MainOperations } from "./main-operations.ts";
 import type { MainServicesPorts } from "./main-ports.ts";
 
-/** The services that keep something by row or by name. They are read at each call, so they can be built later. */
+/** The pause after a failed write, ms. */
+const RETRY_MS = 1_000;
+const SOURCE_REMOVED = "its source was removed, so the payload cannot be requested again";
+
+/** What {@link VacatedPlaces} uses of main's services. They are read at each call, so they can be built later. */
 export interface PlaceKeepers {
+  readonly thread: ThreadContext;
   readonly gathers: ScatterGather;
   readonly route: MeshRoutes;
+  readonly operations: MainOperations;
+  readonly freezer: Freezer;
+  readonly conflicts: ConflictFacade;
+  readonly listeners: MeshListeners;
+  readonly incidents: Incidents;
+  readonly isRunning: boolean;
 }
 
-/** Makes sure that nothing which main keeps for an agent passes to the next owner of its place. */
+/**
+ * Makes sure that nothing which main keeps for an agent passes to the next owner of its place. What is only in memory is dropped
+ * by the listeners of `PlaceDepartures`.
+ */
 export class VacatedPlaces {
   readonly #services: PlaceKeepers;
+  readonly #outside: Pick<MainServicesPorts, "log" | "clock" | "later">;
 
-  constructor(services: PlaceKeepers, _outside: MainServicesPorts) {
+  constructor(services: PlaceKeepers, outside: Pick<MainServicesPorts, "log" | "clock" | "later">) {
     this.#services = services;
+    this.#outside = outside;
   }
 
   /**
    * Forgets all that main keeps for these rows. The row of a cluster's lead stands for the cluster itself. Call it after the workers
-   * have stopped the agents, while the rows still have their names, and reuse a row only after it has resolved.
+   * have stopped the agents, while the rows still have their names, and reuse a row only after it has resolved. Rejects with
+   * MESH_STOPPED if the mesh stops while its disk fails.
    */
-  async forget(_rows: readonly number[]): Promise<void> {}
+  async forget(given: readonly number[]): Promise<void> {
+    const { thread, route, operations, conflicts, incidents } = this.#services;
+    const { log, clock } = this.#outside;
+    const rows = new Set(given);
+    for (const row of given) rows.add(emptiedLeadOf(thread.view, row) ?? row);
+    const nowMs = clock.nowMs();
+    for (const row of rows) {
+      thread.departures.note(row, nowMs);
+      incidents.noteLeft(addressOf(thread.view.topology, row));
+    }
+    const thawing = this.#thaw(rows);
+    const routes = route.forget(rows);
+    const wasMissing = operations.agenda.catchUp.forget(rows);
+    const holding = routes.flatMap(({ conflictId }) => conflictId ?? []);
+    // An open conflict would hold its source's name again at the next start.
+    const resolving = holding.map((id) =>
+      conflicts.conflicts
+        .resolve(id, { by: "mesh", outcome: SOURCE_REMOVED })
+        .catch(logFailure(log, "warn", "could not resolve the conflict of a removed agent")),
+    );
+    const isStored = wasMissing || routes.length > holding.length;
+    await Promise.all([...thawing, ...resolving, isStored && this.#written()]);
+  }
+
+  /** Waits for a disk that fails, because the removal cannot be undone and the place must not be reused before. */
+  async #written(): Promise<void> {
+    for (;;) {
+      const isWritten = await this.#services.operations.written().then(
+        () => true,
+        () => false,
+      );
+      if (isWritten) return;
+      if (!this.#services.isRunning) throw new MeshStoppedError();
+      await pauseOn(this.#outside.later, RETRY_MS);
+    }
+  }
+
+  /** Thaws what was frozen separately. A row in a frozen cluster stays frozen with that cluster. */
+  #thaw(rows: ReadonlySet<number>): Promise<void>[] {
+    const { freezer, thread, listeners } = this.#services;
+    return freezer.parts
+      .list()
+      .filter(({ scope }) => rows.has(indexOfAddress(thread.view.topology, scope)))
+      .map(async ({ scope }) => {
+        // The rows have no turns to resume, so their workers' answers are not awaited.
+        listeners.emit("thawed", await freezer.parts.thaw(scope, 0));
+      });
+  }
 
   /** Whether an operation that has begun still addresses this row, or may report on it. Such a row must not be reused. */
   isAddressed(row: number): boolean {

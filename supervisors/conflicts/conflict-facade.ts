@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import type { Incidents } from "../../actors/inspection/incidents.ts";
+import type { ThreadContext } from "../../actors/thread/context.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import {
@@ -12,6 +13,7 @@ import type { AuditStore, StoreStatus } from "../../api/services/store-api.ts";
 import type { OperationEntry } from "../../coordination/conflicts/conflict-entry.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
+import { ConflictParties } from "./conflict-parties.ts";
 import { ConflictRecorder } from "./conflict-recorder.ts";
 import { ConflictReviews } from "./conflict-reviews.ts";
 import { ConflictService } from "./conflict-service.ts";
@@ -26,7 +28,8 @@ import { runStrategy, type StrategyPorts } from "./strategies/conflict-resolver.
 const CLOSE_MS = 5000;
 
 /** Dependencies of {@link ConflictFacade}. */
-export interface ConflictPorts extends Omit<StrategyPorts, "log">, LogTask {
+export interface ConflictPorts extends Omit<StrategyPorts, "log" | "parties">, LogTask {
+  readonly thread: Pick<ThreadContext, "departures">;
   /** The date, ms since the epoch. */
   readonly nowMs: () => number;
   readonly retentionDateMs?: InboxPorts["retentionDateMs"];
@@ -84,17 +87,19 @@ export class ConflictFacade {
       onRefusal: (error) => this.#reportError(error.message),
     });
     const recorder = this.#recorder;
+    const parties = new ConflictParties(ports.view, ports.thread.departures);
     this.hourly = new HourlyConflicts({ ...ports, log });
     this.inbox = new QuestionInbox({ ...ports, log, recorder, newId });
-    this.quarantine = new QuarantineStore({ log, recorder, nowMs, tell: ports.tell });
+    this.quarantine = new QuarantineStore({ log, recorder, nowMs, tell: ports.tell, parties });
     this.conflicts = new ConflictService({
       ...ports,
       topology: ports.view.topology,
+      parties,
       newId,
       log,
       recorder,
       quarantine: this.quarantine,
-      runStrategy: (...request) => runStrategy({ ...ports, log }, ...request),
+      runStrategy: (...request) => runStrategy({ ...ports, log, parties }, ...request),
       reviews: new ConflictReviews(this.inbox, log),
     });
     this.inbox.on("decided", (item) => this.conflicts.onReviewed(item));

@@ -32,6 +32,7 @@ import { defined } from "../../coordination/primitives/values.ts";
 import { addressOf, indexOfAddress, sectorAddress } from "../../coordination/topology/address.ts";
 import { kindOf, sectorOf, type Topology } from "../../coordination/topology/topology.ts";
 import type { ConflictPorts } from "./conflict-facade.ts";
+import type { ConflictParties } from "./conflict-parties.ts";
 import { ConflictQueue, MAX_QUEUED } from "./conflict-queue.ts";
 import type { ConflictReport } from "./conflict-reporter.ts";
 import { type ConflictReviews, reviewedConflict } from "./conflict-reviews.ts";
@@ -48,6 +49,7 @@ export interface ConflictServicePorts
   extends InboxPorts,
     Pick<ConflictPorts, "holds" | "incidents" | "lines" | "mayBegin"> {
   readonly topology: Topology;
+  readonly parties: Pick<ConflictParties, "note" | "hasSenderLeft" | "hasLeft">;
   readonly quarantine: QuarantineStore;
   readonly runStrategy: (
     record: ConflictRecord,
@@ -104,6 +106,7 @@ export class ConflictService implements Conflicts {
       // A strategy would mistake the truncated data for the whole, or repeat a call whose caller has the answer.
       ...((leftOut.length > 0 || isErasable) && { strategy: STRATEGIES.HUMAN_REVIEW }),
     };
+    this.#ports.parties.note(record.conflictId);
     const data = held !== undefined && "data" in held ? { data: held.data } : {};
     recorder.add({ entry: { kind: "conflict", record }, ...data }, (error) => {
       if (error === undefined) this.#onRecorded(record);
@@ -112,7 +115,7 @@ export class ConflictService implements Conflicts {
   }
 
   #recordOf(agent: number, item: ConflictReport): ConflictRecord {
-    const { topology, newId } = this.#ports;
+    const { topology, parties, newId } = this.#ports;
     const { detail, atMs, source, sequence, operationId, requires = [] } = item;
     const { type, expected, received, contextHash, divergenceDepth, affectsAgentCount } = detail;
     const { about, expectedFrom, receivedFrom, events } = detail;
@@ -136,7 +139,11 @@ export class ConflictService implements Conflicts {
       ...defined({ received, contextHash, divergenceDepth, affectsAgentCount }),
       ...defined({ expectedFrom, receivedFrom, events }),
       ...(Number.isFinite(due) && { dueMs: due }),
-      ...(!isOutside(topology, source) && { source: addressOf(topology, source) }),
+      // The row's present agent is not to blame for a message of the last one.
+      ...(!isOutside(topology, source) &&
+        !parties.hasSenderLeft(source, item.createdMs) && {
+          source: addressOf(topology, source),
+        }),
       ...defined({ operationId, alsoUnnamed: item.unnamed }),
     };
   }
@@ -155,7 +162,8 @@ export class ConflictService implements Conflicts {
 
   #onRecorded(record: ConflictRecord): void {
     this.#listeners.emit("recorded", record);
-    if (isDamaged(record)) this.#ports.holds.hold(record.source, record.conflictId);
+    if (isDamaged(record) && !this.#ports.parties.hasLeft(record.source, record.conflictId))
+      this.#ports.holds.hold(record.source, record.conflictId);
     this.#queue.push(record);
     this.resumePending();
   }
@@ -204,7 +212,11 @@ export class ConflictService implements Conflicts {
             { conflictId: record.conflictId, source: record.source },
             "the source of an open conflict no longer has that address, so it is not routed around",
           );
-        else if (kindOf(topology, index) === "agent") holds.hold(record.source, record.conflictId);
+        else if (
+          kindOf(topology, index) === "agent" &&
+          !this.#ports.parties.hasLeft(record.source, record.conflictId)
+        )
+          holds.hold(record.source, record.conflictId);
       }
     }
   }

@@ -15,6 +15,7 @@ import {
   whyUnwritable,
   writeValue,
 } from "../../coordination/conflicts/written-value.ts";
+import type { ConflictParties } from "./conflict-parties.ts";
 import type { InboxPorts } from "./human-inbox.ts";
 import { type EraseQuarantined, quarantineEraser } from "./quarantine-eraser.ts";
 import { ORDERED_PRIORITY } from "./strategies/conflict-resolver.ts";
@@ -37,6 +38,8 @@ const DEFAULT_LIMIT = 100;
 export interface QuarantinePorts extends Omit<InboxPorts, "newId"> {
   /** Resends a message to an agent. With a data directory, `accepted` means that it is on disk. */
   readonly tell: (address: string, message: unknown, priority: Priority) => Receipt;
+  /** Without it, no agent counts as removed. */
+  readonly parties?: Pick<ConflictParties, "hasLeft">;
   readonly maxCount?: number;
 }
 
@@ -137,7 +140,10 @@ export class QuarantineStore implements Quarantine {
       const { value, isMessage } = found.content;
       const { to = isMessage ? "agent" : "caller", by = "operator" } = options;
       if (to === "agent") {
-        const status = await this.#ports.tell(found.agent, value, ORDERED_PRIORITY);
+        const hasLeft = this.#ports.parties?.hasLeft(found.agent, conflictId) === true;
+        const status = hasLeft
+          ? "removed"
+          : await this.#ports.tell(found.agent, value, ORDERED_PRIORITY);
         if (status !== "accepted") return { conflictId, delivery: "refused", value };
       }
       const outcome = to === "agent" ? `redelivered to ${found.agent}` : "handed out";

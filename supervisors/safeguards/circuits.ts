@@ -7,6 +7,7 @@ import type { CutCircuit } from "../../api/mesh/cut.ts";
 import type { CircuitStatus, Circuits } from "../../api/services/circuit-api.ts";
 import type { CircuitFailure, Unanswered } from "../../api/services/circuit-failure.ts";
 import { ACTIVE } from "../../coordination/registry/agent-state.ts";
+import { isGoneAddress, isVacantPlace } from "../../coordination/registry/place-departures.ts";
 import type { CircuitState } from "../../coordination/safeguards/breaker.ts";
 import {
   BREAKER_SETTINGS,
@@ -77,6 +78,18 @@ export class MeshCircuits implements Circuits {
       { onChange, probe, agents, hasBystander, isLeader },
       ports.breakers,
     );
+    ports.thread.departures.onAgent((agent) => {
+      agents.forget(agent);
+      this.#tree.forgetAgent(agent);
+    });
+    ports.thread.departures.onCluster((cluster) => this.#forgetCluster(cluster));
+  }
+
+  #forgetCluster(index: number): void {
+    const place = { level: "cluster", index } as const;
+    if (this.#held.delete(this.#addressOf(place))) this.#ports.routes.seal(place, false);
+    this.#remotes.forgetCluster(index);
+    this.#tree.forgetCluster(index, this.#ports.nowMs());
   }
 
   /** Counts a failure, or forwards it to the node that runs its sector. True when it was counted here. */
@@ -96,6 +109,7 @@ export class MeshCircuits implements Circuits {
     const nowMs = this.#ports.nowMs();
     if (unanswered !== undefined && !this.#blame(unanswered, nowMs)) return false;
     if (of === "agent") {
+      if (isVacantPlace(this.#ports.thread.view, index)) return false;
       this.#agents.failed(index, nowMs, handled);
       if (missedProbe) this.#agents.missedProbe(index, nowMs);
       this.#remotes.agentFailed(index, nowMs);
@@ -177,7 +191,8 @@ export class MeshCircuits implements Circuits {
   /** Opens the breakers that were not closed in a cut. */
   adopt(circuits: readonly CutCircuit[]): void {
     for (const { target, reason, probeInMs } of circuits)
-      this.#tree.trip(this.#placeOf(target), this.#ports.nowMs(), reason, probeInMs);
+      if (!isGoneAddress(this.#ports.thread.view, target))
+        this.#tree.trip(this.#placeOf(target), this.#ports.nowMs(), reason, probeInMs);
   }
 
   /** Sets the number of sectors that are OPEN on other nodes. */

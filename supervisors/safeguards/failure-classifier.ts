@@ -5,6 +5,7 @@ import { BY_OPERATOR, type Incident } from "../../api/services/incident-api.ts";
 import { getOrCreate, setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { isBeating } from "../../coordination/registry/heartbeat.ts";
+import { isVacantPlace } from "../../coordination/registry/place-departures.ts";
 import { FLAG_SPIKING, type Registry } from "../../coordination/registry/registry.ts";
 import { isPerson } from "../../coordination/registry/timing-class.ts";
 import { FROZEN_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
@@ -53,6 +54,11 @@ export class FailureClassifier implements FailureReport {
     const { agents, agentsPerCluster } = ports.thread.view.topology;
     const { escalateAt } = failureClass("IMPEDANCE_SPIKE");
     this.#spikes = new SpikeWatch(agents, agentsPerCluster, escalateAt);
+    ports.thread.departures.onAgent((agent) => {
+      this.#crashes.delete(agent);
+      this.#silences.forget(agent);
+      if (this.#spikes.forget(agent)) ports.routes.setMark(agent, 1, RouteMark.SPIKE, false);
+    });
   }
 
   classes(): readonly FailureCount[] {
@@ -92,7 +98,9 @@ export class FailureClassifier implements FailureReport {
 
   /** Records an outside ask that got no answer within `waitedMs`, from an agent that is at fault or remote. */
   silent(agent: number, waitedMs: number): void {
-    if (this.#ports.isPaused()) return;
+    const { departures } = this.#ports.thread;
+    if (this.#ports.isPaused() || departures.hasLeftAfter(agent, this.#ports.nowMs() - waitedMs))
+      return;
     const { registry, placement } = this.#ports.thread.view;
     const reason = "TRANSIENT_NETWORK: an ask was not answered";
     if (placement[agent] === 0) {
@@ -211,6 +219,7 @@ export class FailureClassifier implements FailureReport {
 
   /** Records a failure and returns the agent's number of consecutive failures, including this one. */
   #consecutiveFailures(agent: number, atMs: number): number {
+    if (isVacantPlace(this.#ports.thread.view, agent)) return 1;
     const before = this.#crashes.get(agent);
     const onEnd = before !== undefined && atMs - before.atMs < REPLACED_MS ? before.onEnd + 1 : 1;
     setNewest(this.#crashes, agent, { atMs, onEnd }, REMEMBERED);

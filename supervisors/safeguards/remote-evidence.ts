@@ -44,6 +44,11 @@ export class RemoteEvidence {
     this.#otherFailureMs[cluster] = nowMs;
   }
 
+  /** Discards the failures of a cluster that has left. */
+  forgetCluster(cluster: number): void {
+    this.#probeFailureMs[cluster] = this.#otherFailureMs[cluster] = -Infinity;
+  }
+
   /** Ends the failure of each agent that has answered a probe again; call it about once a second. */
   noteGoodProbes(): void {
     for (const agent of this.#silent) {

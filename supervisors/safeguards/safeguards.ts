@@ -11,6 +11,7 @@ import { FailureClassifier } from "./failure-classifier.ts";
 import { MeshModes } from "./modes.ts";
 import type { SafeguardPorts } from "./safeguard-ports.ts";
 import { ThreatResponder, type Traffic } from "./threat-responder.ts";
+import type { StoredThreats } from "./threats-file.ts";
 
 const NO_TRAFFIC: Traffic = Object.freeze({ sent: 0, shed: 0, dropped: 0 });
 
@@ -23,6 +24,8 @@ export class Safeguards {
   readonly #ports: SafeguardPorts;
   /** What the store has, as JSON. */
   #storedThreats = JSON.stringify({ threats: [], suspended: [], quarantined: [] });
+  /** Until the store has been read, a write would lose what it has. */
+  #isAdopting = true;
 
   constructor(given: Omit<SafeguardPorts, "nowMs" | "dateMs">) {
     const clock = (): Clock => given.thread.ports.clock;
@@ -32,7 +35,7 @@ export class Safeguards {
     this.modes = new MeshModes(ports);
     this.failures = new FailureClassifier(ports, this.circuits);
     this.threats = new ThreatResponder(ports, this.circuits);
-    ports.listeners.on("threat", () => this.#storeThreats());
+    ports.listeners.on("threat", () => this.#isAdopting || this.#storeThreats());
     const byName = /^worker-(\d+)$/;
     ports.listeners.on("workerLost", ({ worker, reason }) =>
       this.failures.workerLost(Number(byName.exec(worker)?.[1]), reason),
@@ -73,8 +76,13 @@ export class Safeguards {
   /** Continues the stored threats, unless a cut has brought some. Call it before the workers start. Throws what the store throws. */
   adoptStoredThreats(): void {
     const stored = this.#ports.threatStore?.read();
-    if (stored === undefined) return;
-    const { threats, suspended, quarantined } = stored;
+    if (stored !== undefined) this.#adoptStored(stored);
+    this.#isAdopting = false;
+    // At once, because a name whose threat has just ended may return.
+    this.#storeThreats();
+  }
+
+  #adoptStored({ threats, suspended, quarantined }: StoredThreats): void {
     this.#storedThreats = JSON.stringify({ threats, suspended, quarantined });
     if (!this.threats.isClear) return;
     this.threats.adopt(threats, suspended);

@@ -10,6 +10,7 @@ import type {
   OperatorSign,
 } from "../../api/services/trust-types.ts";
 import { QUARANTINED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
+import { isGoneAddress, isVacantPlace } from "../../coordination/registry/place-departures.ts";
 import { AnomalyTree, type Escalation } from "../../coordination/safeguards/anomaly-tree.ts";
 import { ImpedanceWatch } from "../../coordination/safeguards/impedance-watch.ts";
 import { RateWatch } from "../../coordination/safeguards/rate-watch.ts";
@@ -37,6 +38,9 @@ const KIND_OF = {
 const SHEDDING_TICKS = 3;
 /** Maximum length of a reason, characters. */
 const MAX_REASON = 500;
+const REMOVED = "its subject was removed";
+/** The subject of a worker's threat. */
+const WORKER = /^worker-\d+$/;
 
 /** Cumulative message counts over all threads. */
 export interface Traffic {
@@ -73,6 +77,20 @@ export class ThreatResponder implements Threats {
     this.operators = new OperatorGuard({ ...ports, threatLog: this.#threatLog });
     this.#anomalies = new AnomalyTree(topology);
     this.#impedance = new ImpedanceWatch(topology.clusters);
+    ports.thread.departures.onAgent((index) => this.#forget({ level: "agent", index }));
+    ports.thread.departures.onCluster((index) => this.#forget({ level: "cluster", index }));
+  }
+
+  /** Ends the threats of an agent or cluster that has left. */
+  #forget(left: Escalation): void {
+    this.#anomalies.clearFindings(left);
+    for (const [id, { level, index }] of this.#places) {
+      if (level !== left.level || index !== left.index) continue;
+      this.#places.delete(id);
+      const threat = this.#threatLog.get(id);
+      const how = { state: "over", liftedMs: this.#ports.dateMs(), reason: REMOVED } as const;
+      if (threat?.state === "open") this.#threatLog.close(threat, how);
+    }
   }
 
   status(): ThreatStatus {
@@ -98,6 +116,14 @@ export class ThreatResponder implements Threats {
     for (const threat of threats) {
       this.#threatLog.adopt(threat);
       const { id, kind, subject } = threat;
+      if (this.#isGone(threat)) {
+        this.#threatLog.close(threat, {
+          state: "over",
+          liftedMs: this.#ports.dateMs(),
+          reason: REMOVED,
+        });
+        continue;
+      }
       if (kind === "timing_attack") this.#ports.routes.lockWeights(true);
       const place = this.#placeOf(threat);
       if (place === undefined) continue;
@@ -105,6 +131,12 @@ export class ThreatResponder implements Threats {
       if (place.level !== "agent") this.#circuits.hold(subject, `THREAT ${id}: ${kind}`);
     }
     this.operators.adopt(suspended);
+  }
+
+  /** The process may have ended between the removal of a threat's subject and the end of that threat. */
+  #isGone({ kind, subject }: Threat): boolean {
+    const isPlace = kind === KIND_OF.cluster || (kind === KIND_OF.agent && !WORKER.test(subject));
+    return isPlace && isGoneAddress(this.#ports.thread.view, subject);
   }
 
   /** The parts that this node isolates for a threat, except agents that have since been replaced. */
@@ -214,6 +246,7 @@ export class ThreatResponder implements Threats {
   checkIncident({ class: failure, decision, subject, error }: WorkerIncident): void {
     const isStrong = decision === "quarantine";
     if (failure !== "BYZANTINE_BEHAVIOR" || !(isStrong || decision === "watch")) return;
+    if (isVacantPlace(this.#ports.thread.view, subject)) return;
     const evidence = `BYZANTINE_BEHAVIOR: ${error}`;
     for (const escalation of this.#anomalies.note(subject, isStrong, this.#ports.nowMs())) {
       // Until now its worker only watched the agent.

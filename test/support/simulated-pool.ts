@@ -50,6 +50,7 @@ export class SimulatedPool {
     this.queue = new TaskQueue({
       facts: {
         generationOf: () => 1,
+        departures: { count: 0, hasLeftSince: () => false },
         isPerson: () => false,
         messagesOf: () => 0,
         messageMs: () => 0,

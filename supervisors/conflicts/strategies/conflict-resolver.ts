@@ -18,6 +18,7 @@ import { isRecord } from "../../../coordination/primitives/values.ts";
 import type { CapabilityTable } from "../../../coordination/registry/capability.ts";
 import { indexOfAddress } from "../../../coordination/topology/address.ts";
 import type { Resend } from "../../../operations/orchestrator/resends.ts";
+import type { ConflictParties } from "../conflict-parties.ts";
 import { strategyBranch } from "./strategy-branch.ts";
 import { strategyClock } from "./strategy-clock.ts";
 import { strategyHold } from "./strategy-hold.ts";
@@ -49,6 +50,7 @@ export interface StrategyPorts {
   /** Resends an operation's payload to an agent that got a corrupt copy, if it matches the `promised` hash. */
   readonly resend: (operation: number, agent: number, promised: string) => Promise<Resend>;
   readonly delegate: (task: unknown, options: DelegateOptions) => Promise<DelegationResult>;
+  readonly parties: Pick<ConflictParties, "hasLeft">;
   /** The date of a time of the mesh clock. Default: the same number. */
   readonly toDateMs?: (meshMs: number) => number;
   /** Traces a message across all nodes; undefined in a single-node mesh. */
@@ -102,9 +104,14 @@ export async function runStrategy(
   method: ResolutionMethod,
   priority: Priority = 1,
 ): Promise<Finding> {
+  const hasLeft = (address: string | undefined): boolean =>
+    address !== undefined && ports.parties.hasLeft(address, record.conflictId);
   const indexOf = (address: string | undefined): number =>
-    address === undefined ? -1 : indexOfAddress(ports.view.topology, address);
+    address === undefined || hasLeft(address) ? -1 : indexOfAddress(ports.view.topology, address);
   const steps: ResolutionStep[] = [];
+  // A task can still go to another agent.
+  const removed = method === "REROUTE" ? undefined : [record.agent, record.source].find(hasLeft);
+  if (removed !== undefined) return { ...review(`${removed} was removed`), steps };
   const at: Case = {
     record,
     ports,
