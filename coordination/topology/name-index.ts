@@ -16,7 +16,8 @@ export class NameIndex {
 
   all(name: string): readonly number[] {
     const row = this.only(name);
-    return row >= 0 ? [row] : [...(this.#shared.get(name)?.values() ?? [])].flat();
+    if (row >= 0) return [row];
+    return [...(this.#shared.get(name)?.values() ?? [])].flat().sort((a, b) => a - b);
   }
 
   /** The row of the agent with this name in a cluster; −1 if there is none. */

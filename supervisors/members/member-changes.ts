@@ -100,19 +100,16 @@ export class MemberChanges {
     const { thread, requests, later } = this.#ports;
     const { registry, openLaters } = thread.view;
     const leftMs = this.#countdown(MAX_DRAIN_MS);
-    // A probe is answered after the earlier messages of its priority, and after all of a higher one.
-    for (const priority of [1, 0] as const) {
-      if (priority === 0 && registry.queueDepth[agent] === 0) break;
-      while (leftMs() > 0 && !(await requests.probe(agent, leftMs(), priority))) {
-        if (!this.#mayTakeTurns(agent)) return;
+    const mayWait = (): boolean =>
+      leftMs() > 0 && !this.#ports.isHalted() && !isOver(registry.state[agent]);
+    const isIdle = (): boolean => registry.queueDepth[agent] + registry.currentSinceMs[agent] === 0;
+    // A probe is answered after the earlier messages of its priority, and after all of a higher one. Under load it may be shed.
+    for (const priority of [1, 0] as const)
+      while (mayWait() && !(await requests.probe(agent, leftMs(), priority))) {
         await pauseOn(later, POLL_MS);
+        if (isIdle()) break;
       }
-    }
-    while (openLaters[agent] > 0 && leftMs() > 0) await pauseOn(later, POLL_MS);
-  }
-
-  #mayTakeTurns(agent: number): boolean {
-    return !this.#ports.isHalted() && !isOver(this.#ports.thread.view.registry.state[agent]);
+    while (openLaters[agent] > 0 && mayWait()) await pauseOn(later, POLL_MS);
   }
 
   /** Returns what says how much of `ms` is left. It starts again while the mesh is paused. */

@@ -1,0 +1,174 @@
+// Members on real threads and a real disk.
+import { execFileSync, spawnSync } from "node:child_process";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { commandLine } from "../support/embedded.ts";
+import { copyOfData } from "../support/fixtures.ts";
+import { call, createMesh, until } from "../support/mesh.ts";
+import { temporaryDirectory } from "../support/named.ts";
+
+const SITES = { site: { max: 3, agents: { hub: 1, sensor: { max: 2 } } } };
+const start = (dataDir, options = {}) =>
+  createMesh({
+    agent: new URL("../agents/site-agents.mjs", import.meta.url),
+    tree: SITES,
+    dataDir,
+    workers: 2,
+    log: "silent",
+    ...options,
+  });
+const namesOf = (mesh) =>
+  mesh
+    .select("all")
+    .map((ref) => mesh.address(ref))
+    .sort();
+const read = (mesh, target) => call(mesh, target, "read");
+
+/** A site with one sensor, in the place of one that has left a dead letter. Returns the refs of both. */
+async function populate(mesh) {
+  await mesh.add("site", "oslo", "Oslo");
+  for (const key of ["gone", "other"]) await mesh.add("site-oslo/sensor", key);
+  const gone = mesh.ref("sensor-gone");
+  await mesh.tell(gone, "crash", { durable: true });
+  await until("the dead letter", () => mesh.deadLetters.list().length === 1);
+  await mesh.remove("sensor-gone");
+  await mesh.add("site-oslo/sensor", "A", { limit: 8 });
+  await call(mesh, "sensor-A", 7);
+  await mesh.remove("sensor-other");
+  await mesh.add("site", "rome");
+  const last = mesh.ref("site-rome/hub");
+  await mesh.remove("site-rome");
+  return { ref: mesh.ref("sensor-A"), gone, last };
+}
+
+async function expectPopulated(mesh, { ref, gone, last }) {
+  expect(namesOf(mesh)).toEqual(["site-oslo/hub", "site-oslo/sensor-A"]);
+  expect(await mesh.deadLetters.replayAll()).toMatchObject({ replayed: 0 });
+  expect(mesh.deadLetters.list()).toMatchObject([{ target: "removed-member", message: "crash" }]);
+  expect(await read(mesh, "sensor-A")).toEqual({ seen: [7], args: { limit: 8 }, ref });
+  expect((await read(mesh, "site-oslo/hub")).args).toBe("Oslo");
+  await expect(mesh.ask(gone, 1)).rejects.toMatchObject({ code: "MESH_UNDELIVERABLE" });
+  await mesh.add("site-oslo/sensor", "new");
+  expect(mesh.ref("sensor-new")).toBeGreaterThan(last);
+}
+
+const LARGER = { site: { max: 7, agents: { sensor: { max: 9 }, hub: 1 } } };
+
+test.each([
+  ["the same tree", {}],
+  ["one worker", { workers: 1 }],
+  ["other maxima", { tree: LARGER }],
+])("a directory and its backup open with %s", async (_, options) => {
+  const [dataDir, restored] = [temporaryDirectory(), temporaryDirectory()];
+  let refs: object;
+  {
+    await using mesh = await start(dataDir);
+    refs = await populate(mesh);
+    expect((await commandLine(dataDir, "backup")).code).toBe(0);
+  }
+  const line = `restore ${join(dataDir, "backups")} --latest`;
+  expect((await commandLine(restored, line)).code).toBe(0);
+  for (const directory of [dataDir, restored]) {
+    // The second start reads what the first has journaled.
+    await (await start(directory, options)).stop();
+    await using mesh = await start(directory, options);
+    await expectPopulated(mesh, refs);
+  }
+});
+
+test.each(["directory", "backup"])("the stored %s opens", async (source) => {
+  const dataDir = source === "backup" ? temporaryDirectory() : copyOfData("members");
+  if (source === "backup") {
+    const line = `restore ${join(copyOfData("members"), "backups")} --latest`;
+    expect((await commandLine(dataDir, line)).code).toBe(0);
+  }
+  await using mesh = await start(dataDir);
+  await expectPopulated(mesh, { gone: 2 ** 29 + 3, ref: 2 ** 29 + 5, last: 2 ** 29 + 7 });
+});
+
+test("a frozen mesh refuses changes, and a backup only delays them", async () => {
+  const dataDir = temporaryDirectory();
+  await using mesh = await start(dataDir, {
+    tree: { site: { agents: { sensor: { max: 1000 } } } },
+  });
+  await mesh.freeze("all", { file: false });
+  await expect(mesh.add("site/sensor", "A")).rejects.toMatchObject({ code: "MESH_FROZEN" });
+  await expect(mesh.remove("sensor-A")).rejects.toMatchObject({ code: "MESH_FROZEN" });
+  await mesh.thaw();
+  let isDone = false;
+  const backup = commandLine(dataDir, "backup").finally(() => {
+    isDone = true;
+  });
+  for (let i = 0; !isDone; i++) {
+    await mesh.add("site/sensor", `S${i}`);
+    expect(await mesh.remove(`sensor-S${i}`)).toBe(true);
+  }
+  expect((await backup).code).toBe(0);
+});
+
+test("changes outlast the deaths of their worker", async () => {
+  const dataDir = temporaryDirectory();
+  const tree = { site: { agents: { sensor: { max: 400 } } } };
+  const keys = Array.from({ length: 400 }, (_, i) => `S${i}`);
+  const expected = keys
+    .slice(200)
+    .map((key) => `site/sensor-${key}`)
+    .sort();
+  {
+    await using mesh = await start(dataDir, { tree, workers: 1 });
+    const adds = keys.map((key) => mesh.add("site/sensor", key, { key, initMs: 20 }));
+    await Promise.all([mesh.kill("worker-1"), ...adds]);
+    const removals = keys.slice(0, 200).map((key) => mesh.remove(`sensor-${key}`));
+    await Promise.all([mesh.kill("worker-1"), ...removals]);
+    expect(namesOf(mesh)).toEqual(expected);
+  }
+  await using mesh = await start(dataDir, { tree, workers: 1 });
+  expect(namesOf(mesh)).toEqual(expected);
+  for (const key of keys.slice(200)) expect((await read(mesh, `sensor-${key}`)).args.key).toBe(key);
+});
+
+test("a member whose init ends its worker is not added", async () => {
+  await using mesh = await start(temporaryDirectory());
+  await mesh.add("site", "oslo");
+  await expect(mesh.add("site-oslo/sensor", "A", { exits: true })).rejects.toMatchObject({
+    code: "MESH_START_FAILED",
+  });
+  await mesh.add("site-oslo/sensor", "A");
+  expect((await read(mesh, "sensor-A")).seen).toEqual([]);
+});
+
+const hasPrlimit = spawnSync("prlimit", ["--version"]).status === 0;
+const limitFiles = (bytes) =>
+  execFileSync("prlimit", ["--pid", `${process.pid}`, `--fsize=${bytes}:`]);
+
+test.runIf(hasPrlimit)("an add that meets a full disk leaves nothing behind", async () => {
+  const dataDir = temporaryDirectory();
+  {
+    await using mesh = await start(dataDir);
+    await mesh.add("site", "oslo");
+    limitFiles(0);
+    try {
+      // The first finds the fault, and the others are refused at once.
+      const changes = [
+        () => mesh.add("site", "rome"),
+        () => mesh.add("site-oslo/sensor", "A"),
+        () => mesh.remove("site-oslo"),
+      ];
+      for (const change of changes)
+        await expect(change()).rejects.toMatchObject({ code: "MESH_JOURNAL_DISK" });
+    } finally {
+      limitFiles("unlimited");
+    }
+    await until("the journal", () => mesh.journal.status().state === "running");
+    await mesh.add("site", "bern");
+    expect(namesOf(mesh)).toEqual(["site-bern/hub", "site-oslo/hub"]);
+  }
+  await using mesh = await start(dataDir);
+  expect(namesOf(mesh)).toEqual(["site-bern/hub", "site-oslo/hub"]);
+});
+
+test("several nodes refuse max", async () => {
+  await expect(start(undefined, { nodes: { join: "nats://127.0.0.1:1" } })).rejects.toThrow(
+    "a tree with max runs on a single node",
+  );
+});
