@@ -132,7 +132,7 @@ export class FreezeBarrier implements FreezeGate {
     const pausedMs = view.controlDoubles[CONTROL_STOOD_F64];
     this.#number = 0;
     this.#thread.thawedMs = nowMs;
-    this.#resourceSnapshots.releaseCopies();
+    this.#resourceSnapshots.onThaw();
     this.#shiftMessages(pausedMs);
     this.#shiftTurns(pausedMs);
     wheel.resume(nowMs, true);

@@ -283,7 +283,7 @@ function dispatcherOf(parts: Parts): Module {
     adopt() {},
     willRestore: () => false,
     keep() {},
-    releaseCopies() {},
+    onThaw() {},
   };
   dispatcher.freezeBarrier = new code.FreezeBarrier(
     thread,
