@@ -165,6 +165,8 @@ export class ActorHost implements CellHost {
     const receipt = isEnclosing(options)
       ? this.#parts.capabilityGuard.tell(cell.self, index, message, options, cell, tag)
       : this.#outbox.tell(cell.self, index, message, options, cell, tag);
+    if (this.thread.bootWaits !== undefined && receipt.status === "waiting")
+      this.thread.bootWaits.release(cell.self);
     this.thread.nudge();
     return receipt;
   }
@@ -205,6 +207,7 @@ export class ActorHost implements CellHost {
       return Promise.reject(new MeshStoppedError());
     }
     this.thread.readClock();
+    this.thread.bootWaits?.release(cell.self);
     const index = resolve(this.thread, this.#targetOf(cell, target));
     const tag = tagOf(this.thread.view.topology, target);
     const onOpen = (options as KeptAskOptions | undefined)?.onOpen;
@@ -247,6 +250,7 @@ export class ActorHost implements CellHost {
     options: AgentDelegateOptions | undefined,
   ): Promise<DelegationResult> {
     const { thread, outbox, replyRouter, lifecycle } = this.#parts;
+    thread.bootWaits?.release(cell.self);
     const parts = {
       thread,
       asks: replyRouter.asks,

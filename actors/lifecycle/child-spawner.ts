@@ -5,6 +5,7 @@ import { seedProfile } from "../../coordination/registry/profile.ts";
 import { FLAG_LOST } from "../../coordination/registry/registry.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
+import type { BootWaits } from "../thread/boot-waits.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { CellStarter } from "./cell-starter.ts";
 import type { CellStopper } from "./cell-stopper.ts";
@@ -43,11 +44,11 @@ export class ChildSpawner {
   }
 
   /** Restarts the children that were saved with their parents, unless the parent has already spawned new ones. */
-  async restoreChildren(): Promise<void> {
+  async restoreChildren(waits: BootWaits): Promise<void> {
     const { resourceSnapshots, checkpoints } = this.#parts;
     const { view, ports } = this.#thread;
     const bereft = new Map<number, boolean>();
-    const pending: (Promise<void> | undefined)[] = [];
+    const pending: Promise<void>[] = [];
     for (const resource of resourceSnapshots.children) {
       const { child, parent, name } = resource;
       if (!bereft.has(parent)) bereft.set(parent, !this.#cells.children.has(parent));
@@ -55,7 +56,8 @@ export class ChildSpawner {
       if (behavior !== undefined && bereft.get(parent) && this.#cells.isAlive(parent)) {
         this.#cells.children.add(parent, child);
         this.#stopper.nameChild(child, resource.childName);
-        pending.push(this.#starter.start(child, behavior, parent));
+        const starting = this.#starter.start(child, behavior, parent);
+        if (starting !== undefined) pending.push(waits.until(child, starting));
         continue;
       }
       ports.log.debug({ actor: child, parent, name }, "a child could not be restored");

@@ -150,12 +150,13 @@ export class Roster {
   }
 
   #stop(first: number): Promise<unknown> {
-    const { cells, stopHooks } = this.#parts;
+    const { cells, stopHooks, resourceSnapshots } = this.#parts;
     const hooks = this.#agentsIn(first).map((agent) => {
       const cell = cells.cellOf(agent);
       const args = cell && this.#argsOf(cell);
       if (cell !== undefined && args?.length) this.#formerArgs.set(cell, args.slice());
       this.#lifecycle.starter.firstStarts.forget(agent);
+      resourceSnapshots.forget(agent, agent + 1);
       this.#lifecycle.leave(agent);
       return stopHooks.pendingOf(cell);
     });

@@ -8,6 +8,8 @@ const stored = { snapshot: (state) => state, restore: (state) => state };
 const sensor = defineAgent({
   async init(ctx) {
     if (ctx.args?.initMs) await ctx.timers.sleep(ctx.args.initMs);
+    if (ctx.args?.asks) await ctx.ask(ctx.args.asks, "read");
+    if (ctx.args?.tells) await ctx.tell(ctx.args.tells, "hello", { durable: true });
     if (ctx.args?.isBroken) throw new RangeError("no such probe");
     return { seen: [] };
   },
@@ -198,6 +200,17 @@ describe("add", () => {
     expect(mesh.status().restarts.agents).toBe(2);
     expect(names()).toEqual(["site-oslo/hub", "site-oslo/sensor-A"]);
   });
+
+  test.each([{ initMs: 20 }, { asks: "office/hub" }, { tells: "office/hub" }])(
+    "an init that waits for the mesh (%j) also ends at a later start",
+    async (args) => {
+      const { mesh, ask } = await start(ONE_PLACE);
+      await mesh.add("site/sensor", "A", args);
+      await mesh.crashWorker("sensor-A");
+      await mesh.crash();
+      expect(await ask("sensor-A", "args")).toEqual(args);
+    },
+  );
 
   test("a slow init delays no other member", async () => {
     const { mesh } = await start();
