@@ -109,6 +109,15 @@ test("http-agents: one agent crashes, one hangs, and 298 keep calling the web se
   assert.match(stdout, /agent-13 is well again/);
 });
 
+test("cold-chain: a warm and a silent sensor reach the webhook, across a restart", () => {
+  const { typed } = consoleOf("docs/members.md", "node examples/cold-chain/main.js");
+  const [, , name] = typed[0].split(/[ /]/);
+  const story = run(name);
+  assert.match(story, /webhook is down\n(?:.*\n)*alarm: site-oslo\/sensor-SN7 at Dock 4 is warm/);
+  assert.match(story, /alarm: site-oslo\/sensor-SN8 at Dock 4 is silent/);
+  assert.match(story, /POST \/sensors\/SN8\/readings 404/);
+});
+
 test("mixed-fleet: 100 agents of six classes, most in other processes, act at one T", () => {
   const { typed } = consoleOf("docs/mixed-fleet.md", "$ node examples/mixed-fleet/main.js");
   const story = run("mixed-fleet", {}, [typed[0].split(" ")[1]]);
