@@ -85,7 +85,11 @@ export class StatusReader {
   readonly #counts = new Float64Array(COUNT_COUNT);
   #hasOnlyServices: boolean | undefined;
 
-  constructor({ plan, view, ports }: ThreadContext, workers: WorkerRestarts, peers: Peers) {
+  constructor(
+    { plan, view, ports, departures }: ThreadContext,
+    workers: WorkerRestarts,
+    peers: Peers,
+  ) {
     this.#peers = peers;
     this.#plan = plan;
     this.#view = view;
@@ -94,6 +98,10 @@ export class StatusReader {
     this.#startedMs = ports.clock.nowMs();
     this.#lasting = new LastingScores(view.topology.agents);
     this.#stateTimes = new StateTimes(view);
+    departures.onAgent((row) => {
+      this.#lasting.forget(row);
+      this.#stateTimes.forget(row);
+    });
   }
 
   /** Samples the agents' scores and states; called about once a second while the mesh runs. */

@@ -220,7 +220,7 @@ export interface EnrollRequest extends Pick<Member, "ref" | "key" | "args"> {
   readonly verb: "enroll";
 }
 
-/** The steps of `mesh.add` and `mesh.remove`: see `actors/lifecycle/roster.ts`. */
+/** The steps of `mesh.add` and `mesh.remove`: see `actors/lifecycle/member-roster.ts`. */
 type MemberRequest =
   | EnrollRequest
   | { readonly verb: "start-member" }

@@ -98,7 +98,7 @@ describe.each(Object.entries({ "a slot of scaling": SCALED, ...MEMBERS }))("%s",
     expect(await mesh.inspect(next)).toMatchObject({ restarts: 1, incidents: [{ subject: next }] });
   });
 
-  test.each(way.isWhole && way !== SCALED ? ["quarantine"] : ["quarantine", "escalate"])(
+  test.each(["quarantine", "escalate"])(
     "a delayed restart does not reach the next owner; whenExceeded: %s",
     async (whenExceeded) => {
       const backoff = { firstMs: 10 * MINUTE, maxMs: 10 * MINUTE, jitter: 0 };

@@ -23,7 +23,7 @@ const NO_ARGS = new Uint8Array(0);
  * The records of a worker's members (`member-record.ts`), and its side of `mesh.add` and `mesh.remove`. A `row` is that of an
  * agent, or that of a lead for a whole cluster. Main repeats a request that is not answered, so each can be repeated.
  */
-export class Roster {
+export class MemberRoster {
   readonly #parts: ActorLifecycleParts;
   readonly #lifecycle: ActorLifecycle;
   /** By row: where its record is in custody. */
@@ -160,6 +160,8 @@ export class Roster {
       this.#lifecycle.leave(agent);
       return stopHooks.pendingOf(cell);
     });
+    if (this.#isLead(first))
+      this.#lifecycle.rowReset.clusterVacated(clusterOf(this.#parts.thread.view.topology, first));
     this.#erase(first);
     return Promise.all(hooks);
   }
