@@ -9,7 +9,6 @@ import { randomUUID } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { AvoidedRoute } from "../api/mesh/operation-api.ts";
 import { isRecord } from "../coordination/primitives/values.ts";
-import type { TreeNames } from "../coordination/topology/tree.ts";
 import { type IncidentReport, isIncidentReport } from "./catalog/observe/incident-command.ts";
 import type { WhyReport } from "./catalog/observe/why-command.ts";
 import { notUnderstood } from "./catalog/say-command.ts";
@@ -19,6 +18,7 @@ import type { Call } from "./command/method-call.ts";
 import { isForRepl, type TypedLine } from "./command/typed-line.ts";
 import { undoTargetOf } from "./command/undo-entries.ts";
 import { writtenCommand } from "./command/written-command.ts";
+import type { KnownTree } from "./dashboard/tree-names.ts";
 import { LanguageModelError } from "./grammar/language-model.ts";
 import { mayForbid } from "./grammar/negation-guard.ts";
 import { asOvernightOutages } from "./grammar/overnight.ts";
@@ -45,7 +45,7 @@ export interface DialoguePorts {
   /** The names of its services, which a sentence may mention by their keys alone. */
   readonly services?: readonly string[];
   /** The names in the mesh's tree. */
-  readonly tree?: TreeNames | undefined;
+  readonly tree?: KnownTree | undefined;
   readonly style: Style;
   readonly print: (text: string) => void;
   /**
@@ -92,6 +92,11 @@ export class Dialogue {
     const commands = ports.commands.filter(isForRepl);
     this.#ports = { ...ports, commands };
     this.#standIns = new StandIns(ports.kinds ?? [], ports.services, ports.tree);
+  }
+
+  /** Call it when the members in the ports' `tree` have changed. */
+  noteMembersChanged(): void {
+    this.#standIns.noteMembersChanged();
   }
 
   /** True while an offer awaits confirmation. */

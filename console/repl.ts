@@ -4,8 +4,14 @@
  * uses readline and a queue.
  */
 
-import { createInterface, type Interface } from "node:readline";
+import {
+  type AsyncCompleter,
+  type Completer,
+  createInterface,
+  type Interface,
+} from "node:readline";
 import type { Alert } from "../api/services/alert-api.ts";
+import { untilAborted } from "../platform/until-aborted.ts";
 import type { Command } from "./command/command.ts";
 import { complete } from "./command/completion.ts";
 import { reasonToConfirm } from "./command/confirmation.ts";
@@ -17,7 +23,7 @@ import {
   say,
   styleOf,
 } from "./command/front-end.ts";
-import type { LaterResult, MeshConnection } from "./command/mesh-connection.ts";
+import type { LaterResult, MeshConnection, Size } from "./command/mesh-connection.ts";
 import { type Call, isUnfinishedCall, readCall } from "./command/method-call.ts";
 import { type Form, perform, report } from "./command/perform.ts";
 import { isForRepl, readTyped, type TypedLine } from "./command/typed-line.ts";
@@ -30,7 +36,7 @@ import { styleFor } from "./terminal/style.ts";
 import { escapeControls, escapePage } from "./terminal/text-width.ts";
 
 /** Commands of which only the mesh can tell whether their argument is a name of its tree, or a stray word. */
-const TAKE_TREE_NAMES: readonly string[] = ["status", "tree", "logs"];
+const TAKE_TREE_NAMES: readonly string[] = ["status", "tree", "logs", "add", "remove"];
 
 /** Summary of a REPL session. */
 export interface ReplOutcome {
@@ -213,7 +219,7 @@ export class Repl {
         history: this.#history.load(),
         historySize: HISTORY_LINES,
         removeHistoryDuplicates: true,
-        completer: (line: string) => complete(line, commands, size),
+        completer: this.#completer(commands, size),
       }),
     });
     reader.on("line", (typed) => {
@@ -232,6 +238,20 @@ export class Repl {
     });
     this.#reader = reader;
     return reader;
+  }
+
+  /** In a tree with members, each Tab first asks the mesh for their changes. */
+  #completer(commands: readonly Command[], size: Size): Completer | AsyncCompleter {
+    if (size.tree?.live === undefined) return (line: string) => complete(line, commands, size);
+    return (line: string, done: Parameters<AsyncCompleter>[1]): void => {
+      const answer = (): void => done(null, complete(line, commands, size));
+      // A lost mesh is reported once, at the end of the session.
+      this.#updateMembers().then(answer, () => {});
+    };
+  }
+
+  async #updateMembers(): Promise<void> {
+    if (await this.#line.updateMembers()) this.#dialogue.noteMembersChanged();
   }
 
   #closeReader(): void {
@@ -280,6 +300,8 @@ export class Repl {
 
   async #perform(line: string, signal: AbortSignal): Promise<number> {
     this.#dialogueSignal = signal;
+    if (this.#line.size.tree?.live !== undefined)
+      await untilAborted(this.#updateMembers(), [signal]);
     // In answer to a question, "stop" is a no and not the command.
     if (this.#dialogue.waitsForYes && replyIn(line)?.rest === "") return this.#dialogue.take(line);
     const call = this.#frontEnd.json

@@ -69,7 +69,7 @@ async function meshSizeOf(frontEnd: FrontEnd, data: string | undefined): Promise
   if (frontEnd.meshSize !== undefined) return frontEnd.meshSize;
   try {
     const client = await ControlClient.connect(dataFolder(frontEnd, data), frontEnd.env);
-    client.close();
+    await client.updateMembers().finally(() => client.close());
     return client.size;
   } catch (error) {
     if (error instanceof NoMeshError) return undefined;

@@ -58,6 +58,7 @@ import { certsCommand } from "./data/certs-command.ts";
 import { checkCommand, salvageCommand } from "./data/damage-commands.ts";
 import { diffCommand } from "./data/diff-command.ts";
 import { keysCommand } from "./data/keys-command.ts";
+import { addCommand, removeCommand } from "./data/member-commands.ts";
 import { setSecretCommand } from "./data/secret-command.ts";
 import {
   compactCommand,
@@ -134,6 +135,8 @@ const GROUPS: Readonly<Record<string, readonly Command[]>> = {
   ],
   "Deploy, scale and back up": [
     reloadCommand,
+    addCommand,
+    removeCommand,
     scaleCommand,
     backupCommand,
     restoreCommand,

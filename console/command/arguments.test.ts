@@ -115,6 +115,8 @@ describe("the command table", () => {
       "audit",
       "certs",
       "restart",
+      "add",
+      "remove",
       "scale",
       "kill",
       "reload",

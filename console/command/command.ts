@@ -63,13 +63,15 @@ export interface Parameter<T = unknown> {
   readonly value?: string;
   /** Converts command-line text to a value, for arguments that are not plain text (messages). */
   readonly fromText?: (text: string) => unknown;
+  /** On a command line it is always JSON, even if its value is text. */
+  readonly isJson?: boolean;
   /** For a `rest` argument whose separate words matter. Undefined leaves them to be joined. */
   readonly fromWords?: (
     words: readonly string[],
     given: Readonly<Record<string, unknown>>,
   ) => unknown;
-  /** Source of tab completions. */
-  readonly complete?: "address" | "worker" | "command" | readonly string[];
+  /** Source of tab completions. A `part` is a group with `max`, or a cluster's role with `max`. */
+  readonly complete?: "address" | "worker" | "part" | "command" | readonly string[];
   /** The argument names a file on the mesh's machine. named-file.ts restricts it for remote callers. */
   readonly file?: FileUse;
   /** A keyword accepted in place of a file name. */
@@ -411,7 +413,8 @@ function placeIn(value: unknown): unknown {
   return typeof value === "string" && PLACE.test(value) ? value.toLowerCase() : value;
 }
 
-const PLACE = /^(?:sector-\d|worker-\d|orchestrator$)[\w/#-]*$/i;
+/** Not `worker-7F`, which may be a member. */
+const PLACE = /^(?:(?:sector|worker)-\d+(?![\w-])|orchestrator$)[\w/#-]*$/i;
 
 /** Formats a value for an error message: JSON, truncated to 80 characters. */
 export function briefly(value: unknown): string {

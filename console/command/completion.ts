@@ -1,5 +1,10 @@
 /** Tab completion of commands, flags, fixed choices, and addresses level by level. */
-import type { TreeNames } from "../../coordination/topology/tree.ts";
+import {
+  agentsOfCluster,
+  findMembers,
+  type KnownTree,
+  livePartsOf,
+} from "../dashboard/tree-names.ts";
 import { COMMON_FLAGS, flagsOf } from "./arguments.ts";
 import type { Command, Parameter } from "./command.ts";
 import type { Size } from "./mesh-connection.ts";
@@ -7,6 +12,9 @@ import { isForRepl } from "./typed-line.ts";
 
 /** REPL keywords that are not commands. */
 export const REPL_WORDS: readonly string[] = Object.freeze([".exit", "clear"]);
+
+/** With more matching members, only their next letters are offered. */
+const MAX_LISTED_MEMBERS = 100;
 
 /** The completions for the end of `line`, and the fragment they would replace. */
 export function complete(
@@ -42,18 +50,36 @@ export function addresses(fragment: string, size: Size): string[] {
 }
 
 /** The agents of a cluster, or else groups and roles. A group's clusters follow once its name is typed. */
-function treeNames(
-  fragment: string,
-  { clusterNames, groupOf, agentNames, parts }: TreeNames,
-): string[] {
+function treeNames(fragment: string, tree: KnownTree): string[] {
+  const { clusterNames, parts } = tree;
   const [head, below] = fragment.split("/");
-  if (below !== undefined) {
-    const agents = agentNames[groupOf[clusterNames.indexOf(head)]] ?? [];
-    return agents.map((agent) => `${head}/${agent}`);
-  }
+  if (below !== undefined) return agentsOfCluster(tree, head);
   const begun = parts.filter((part) => part.startsWith(head));
   const clusters = begun.length > 1 ? [] : clusterNames.filter((name) => name !== "");
-  return [...new Set([...parts, ...clusters, "orchestrator", "sector-1"])];
+  const members = begun.length > 1 ? [] : shortNames(head, tree);
+  return [...new Set([...parts, ...clusters, ...members, "orchestrator", "sector-1"])];
+}
+
+/** The short names of members that begin with a fragment. If they are many, each is cut after the first letter in which they differ. */
+function shortNames(fragment: string, tree: KnownTree): string[] {
+  const names = findMembers(tree, (name) => name.startsWith(fragment))
+    .flatMap(({ shortName, name }) => (shortName === name ? [] : shortName))
+    .sort();
+  if (names.length <= MAX_LISTED_MEMBERS) return names;
+  const [first, last] = [names[0], names[names.length - 1]];
+  let shared = 0;
+  while (shared < first.length && first[shared] === last[shared]) shared++;
+  return names.map((name) => name.slice(0, shared + 1));
+}
+
+/** What `add` takes: groups with `max`, and each cluster's roles with `max`. */
+function liveParts({ tree }: Size): string[] {
+  if (tree?.live === undefined) return [];
+  const { groups } = tree.live;
+  const roles = tree.clusterNames.flatMap((name, cluster) =>
+    name === "" ? [] : groups[tree.groupOf[cluster]].liveRoles.map((role) => `${name}/${role}`),
+  );
+  return [...livePartsOf(tree).groups, ...roles];
 }
 
 function candidates(
@@ -71,6 +97,7 @@ function candidates(
     if (parameter?.complete === "address") return addresses(fragment, size);
     if (parameter?.complete === "worker")
       return [...numbered("worker-", size.workers), ...addresses(fragment, size)];
+    if (parameter?.complete === "part") return liveParts(size);
     if (parameter?.complete === "command") return names;
     return [...(parameter?.complete ?? [])];
   };

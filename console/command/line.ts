@@ -4,13 +4,15 @@
  */
 
 import { randomUUID } from "node:crypto";
+import { UnknownActorError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { didYouMean } from "../../coordination/nearest.ts";
 import { withTreeName } from "../../coordination/topology/address.ts";
-import { namesOfTree } from "../../coordination/topology/tree.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
+import { applyMemberChanges } from "../dashboard/tree-names.ts";
 import { visibleTo } from "../operator/error-visibility.ts";
 import { operatorOf, RefusedError } from "../operator/role.ts";
+import { declaredNamesOf, MemberFollower } from "../process/member-follower.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { toPlain } from "../terminal/plain.ts";
 import {
@@ -20,6 +22,7 @@ import {
   type MeshCommand,
   type MeshSession,
 } from "./command.ts";
+import { isFreePlace } from "./free-place.ts";
 import type { CommandStreams, LaterResult, MeshConnection, Size } from "./mesh-connection.ts";
 import { checkNamedFiles } from "./named-file.ts";
 import { actOf, withNearAlarm } from "./operator-acts.ts";
@@ -147,12 +150,14 @@ function withTreeNames(
   args: Record<string, unknown>,
 ): Record<string, unknown> {
   if (topology.tree === undefined) return args;
-  const named = (value: unknown): unknown =>
-    Array.isArray(value)
-      ? value.map(named)
-      : typeof value === "string"
-        ? withTreeName(topology, value)
-        : value;
+  const named = (value: unknown): unknown => {
+    if (Array.isArray(value)) return value.map(named);
+    if (typeof value !== "string") return value;
+    // It would get the name of its last member, whose key may be in another place by now.
+    if (isFreePlace(topology, value))
+      throw new UnknownActorError(value, "an agent or a cluster, but this place is vacant");
+    return withTreeName(topology, value);
+  };
   const isAddress = (name: string): boolean =>
     ["address", "worker"].includes(String(parameters[name]?.complete));
   return Object.fromEntries(
@@ -178,7 +183,7 @@ export function sizeOf(mesh: Mesh): Size {
     clustersPerSector,
     agentsPerCluster,
     workers,
-    ...(mesh.topology.tree && { tree: namesOfTree(mesh.topology.tree) }),
+    ...(mesh.topology.tree && { tree: declaredNamesOf(mesh.topology.tree) }),
     ...(kinds && { kinds }),
     ...(remoteKinds.length > 0 && { remoteKinds }),
     ...(services.length > 0 && { services }),
@@ -203,8 +208,10 @@ export function localLine(
     onLater,
   ) => runOnMesh(commands, mesh, command, args, signal, onProgress, watch, order, streams, onLater);
   const again = watch && { ...watch, isWatch: true };
+  const size = sizeOf(mesh);
+  const follower = new MemberFollower(mesh.topology.tree);
   return {
-    size: sizeOf(mesh),
+    size,
     pid: process.pid,
     gone: never,
     call,
@@ -212,6 +219,11 @@ export function localLine(
       const look = (): Promise<unknown> =>
         runOnMesh(commands, mesh, command, args, never, undefined, again);
       return repeat(look, everyMs, onData, onFailure);
+    },
+    async updateMembers() {
+      const changes = follower.next();
+      if (size.tree?.live !== undefined) applyMemberChanges(size.tree, changes);
+      return changes.length > 0;
     },
     close() {},
   };

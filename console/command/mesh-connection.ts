@@ -1,4 +1,4 @@
-import type { TreeNames } from "../../coordination/topology/tree.ts";
+import type { KnownTree } from "../dashboard/tree-names.ts";
 
 /** The size of a mesh, for completing addresses and worker names. */
 export interface Size {
@@ -6,8 +6,8 @@ export interface Size {
   readonly clustersPerSector: number;
   readonly agentsPerCluster: number;
   readonly workers: number;
-  /** Absent if it has no tree. */
-  readonly tree?: TreeNames | undefined;
+  /** Absent if it has no tree. It has the members as of the last {@link MeshConnection.updateMembers}. */
+  readonly tree?: KnownTree | undefined;
   /** The names of its kinds; absent if it has none. */
   readonly kinds?: readonly string[];
   /** Those of the kinds whose agents are devices or services; absent if it has none. */
@@ -58,5 +58,7 @@ export interface MeshConnection {
     onData: (data: unknown) => void,
     onFailure: (error: unknown) => void,
   ): () => void;
+  /** Brings the members in `size.tree` up to date, and resolves with whether any has changed. Only changes are sent. */
+  updateMembers(): Promise<boolean>;
   close(): void;
 }

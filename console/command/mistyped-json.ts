@@ -29,11 +29,14 @@ export function mistypedJson({ command, invocation, words }: TypedLine): string 
     .flat()
     .find((each) => typeof each === "string" && STRUCTURED.test(each) && isAsTyped(each));
   if (typeof text !== "string") return undefined;
+  return `${howToWriteJson(text)}, or ${escapeControls(quoted(text))} for text`;
+}
+
+/** Says that a text is not JSON, and shows the JSON that was probably meant. */
+export function howToWriteJson(text: string): string {
   const meant = parseJson(text.replaceAll(TOKEN, asJson));
   const fix = meant === undefined ? `write JSON such as '{"amount": 5}'` : `write ${quoted(meant)}`;
-  return escapeControls(
-    `${shortened(text, MAX_SHOWN)} is not JSON; ${fix}, or ${quoted(text)} for text`,
-  );
+  return escapeControls(`${shortened(text, MAX_SHOWN)} is not JSON; ${fix}`);
 }
 
 function asJson(token: string, inSingleQuotes: string | undefined): string {

@@ -2,7 +2,7 @@
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { ActKind, Operator, OperatorAct } from "../../api/services/threat-api.ts";
-import { defined, isRecord } from "../../coordination/primitives/values.ts";
+import { attempt, defined, isRecord } from "../../coordination/primitives/values.ts";
 import { type OperatingMode, rankOf } from "../../coordination/safeguards/operating-mode.ts";
 import {
   indexOfAddress,
@@ -54,6 +54,8 @@ const WORK: ReadonlySet<string> = new Set([
   "reassign",
   "say",
   "inbox",
+  // A registration service adds thousands of members in a row, and harms none.
+  "add",
 ]);
 /** Commands that affect no agent: they copy data, or run other commands that are counted separately. */
 const TOUCHLESS: ReadonlySet<string> = new Set(["backup", "diff", "fork", "undo"]);
@@ -164,6 +166,7 @@ function sortOf(mesh: Mesh, command: MeshCommand, args: Given, who: Operator): S
     case "conflicts":
       return { kind: "decide", target: place, share: 0 };
     case "destroy":
+    case "remove":
     case "import":
     case "compact":
       // The owner's scripts erase or repair one user after another. A remote operator's count toward the rate.
@@ -233,10 +236,14 @@ function modeOf(mesh: Mesh, args: Given): Sort {
 function shareOf(mesh: Mesh, args: Given): number {
   const { agents, sectors, clustersPerSector } = mesh.topology;
   const selector = withoutTreeName(mesh.topology, targetOf(args));
-  const ofTree = rowsOfPart(mesh.topology.tree, selector);
+  const { tree } = mesh.topology;
+  const ofTree = rowsOfPart(tree, selector);
   // Only a selection takes a role or a group. As an address it returns an error.
-  if (ofTree !== undefined)
-    return [args.select, args.to].includes(selector) ? ofTree.length / agents : 0;
+  if (ofTree !== undefined && ![args.select, args.to].includes(selector)) return 0;
+  // Free places do not count, or the only site of a new fleet would be a small share of it.
+  if (tree?.members !== undefined && selector !== "all" && selector !== "orchestrator")
+    return (attempt(() => mesh.select(selector).length) ?? 0) / (mesh.status().agents.total || 1);
+  if (ofTree !== undefined) return ofTree.length / agents;
   // A command on a nonexistent address only returns an error.
   if (
     agents === 0 ||

@@ -192,7 +192,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
   ),
   tree: {
     ...setting(
-      'the agents by name, instead of the sizes; --agent exports the roles. As JSON: {"office":{"agents":{"reader":1}}}',
+      'the agents by name, instead of the sizes; --agent exports the roles. A group or role with max starts empty. As JSON: {"office":{"agents":{"reader":1,"badge":{"max":50}}}}',
       "groups",
       optionsObject("groups by name, such as { office: { agents: { reader: 1 } } }"),
     ),

@@ -274,6 +274,23 @@ export function group(): ValueType<string> {
 /** The form of a name of a tree, such as `line`, `line-7` or `line-7/pump-2`. Only the mesh knows whether it has one. */
 const TREE_NAME = /^(?!sector-|cluster-)[A-Za-z_][\w-]*(?:\/[\w-]+)?$/i;
 
+/** Like {@link TREE_NAME}, but a group or role may be called `cluster`. */
+const PART_OR_MEMBER = /^(?!sector-\d+(?:\/|$))[A-Za-z_][\w-]*(?:\/[\w-]+)?$/;
+
+/** Reads a name of a tree. `expected` describes it in error messages. */
+export function treeName(expected: string): ValueType<string> {
+  return value(expected, { type: "string" }, (raw) =>
+    typeof raw === "string" && PART_OR_MEMBER.test(raw) ? raw : undefined,
+  );
+}
+
+/** Reads a name that a member can have. It has a hyphen before its key, so "remove it" is no command. */
+export function memberName(): ValueType<string> {
+  return value("a member's name, such as sensor-SN7 or site-oslo", { type: "string" }, (raw) =>
+    typeof raw === "string" && PART_OR_MEMBER.test(raw) && raw.includes("-") ? raw : undefined,
+  );
+}
+
 /** What {@link groupOrName} expects, for errors. */
 export const GROUP_OR_NAME = "sector-7, sector-7/cluster-4, lamp:* or lamp:porch";
 

@@ -9,9 +9,9 @@ export function writtenCommand(command: Command, args: Readonly<Record<string, u
   const flags: string[] = [];
   for (const [name, parameter] of Object.entries(command.parameters)) {
     const value = args[name];
-    if (value === undefined || value === false) continue;
+    if (value === undefined || (value === false && !parameter.isJson)) continue;
     // A list of words is written with commas, but a message that is a list is JSON.
-    if (parameter.fromWords !== undefined && Array.isArray(value))
+    if (parameter.isJson || (parameter.fromWords !== undefined && Array.isArray(value)))
       placed.push(word(JSON.stringify(value)));
     else if (parameter.place === "positional" || parameter.place === "rest")
       placed.push(word(value));

@@ -15,6 +15,7 @@ import type {
   MeshConnection,
   Size,
 } from "../command/mesh-connection.ts";
+import { applyMemberChanges, type MemberChange } from "../dashboard/tree-names.ts";
 import type { Role } from "../operator/role.ts";
 import { pidPath, socketAddress, socketPath } from "../process/socket-path.ts";
 import { ConsoleError, NoMeshError, RemoteError } from "../terminal/exit.ts";
@@ -132,6 +133,18 @@ export class ControlClient implements MeshConnection {
     return () => {
       if (this.#pending.take(id) !== undefined) this.#send({ cancel: id });
     };
+  }
+
+  async updateMembers(): Promise<boolean> {
+    const { tree } = this.size;
+    if (tree?.live === undefined) return false;
+    this.gone.throwIfAborted();
+    const { promise, resolve, reject } = Promise.withResolvers<unknown>();
+    const id = this.#pending.add({ resolve, reject });
+    this.#send({ members: id });
+    const changes = (await promise.finally(() => this.#pending.take(id))) as MemberChange[];
+    applyMemberChanges(tree, changes);
+    return changes.length > 0;
   }
 
   close(): void {

@@ -11,6 +11,7 @@ import { repeat, runOnMesh, stopStartingMesh } from "../command/line.ts";
 import type { CommandStreams, LaterResult } from "../command/mesh-connection.ts";
 import { agentCauseOf } from "../operator/error-visibility.ts";
 import { type Caller, includes, ownerOf, RefusedError } from "../operator/role.ts";
+import { MemberFollower } from "../process/member-follower.ts";
 import { followIncidents } from "../reports/incident-notices.ts";
 import { codeOf, errorMessageOf } from "../terminal/exit.ts";
 import { LineReader } from "../terminal/lines.ts";
@@ -48,6 +49,7 @@ export function serveConnection(
   let caller: Caller = ownerOf("socket", authorizer?.options.socketRole);
   let stopAlerts: Promise<() => void> | undefined;
   let stopNotices: Promise<() => void> | undefined;
+  let follower: MemberFollower | undefined;
   const lines = new LineReader(MAX_REQUEST_BYTES, onLine, () => {
     fail(null, "CONSOLE_REQUEST", `a request is longer than ${MAX_REQUEST_BYTES} bytes`);
     socket.end();
@@ -73,11 +75,22 @@ export function serveConnection(
     else if ("cancel" in request) end(request.cancel);
     else if ("as" in request) become(request);
     else if ("reply" in request) awaitedReplies.get(request.reply)?.(request.bytes);
+    else if ("members" in request) sendMembers(request.members);
     else if ("alerts" in request)
       stopAlerts ??= follow((started) => started.on("alert", (alert) => send({ alert })));
     else if ("notices" in request)
       stopNotices ??= follow((started) => followIncidents(started, (notice) => send({ notice })));
     else take(request);
+  }
+
+  function sendMembers(id: number): void {
+    mesh.then(
+      ({ topology }) => {
+        follower ??= new MemberFollower(topology.tree);
+        send({ id, data: follower.next() });
+      },
+      (error) => fail(id, codeOf(error), errorMessageOf(error)),
+    );
   }
 
   function follow(listen: (started: Mesh) => () => void): Promise<() => void> {

@@ -22,6 +22,9 @@
  *
  *   client  {"as":{"face":"mcp","role":"observe"}}       lowers the role of this connection
  *
+ *   client  {"members":7}                                only if the tree in the greeting has members
+ *   server  {"id":7,"data":[…]}                          their changes since this connection's last such request
+ *
  *   client  {"alerts":true}
  *   server  {"alert":{…}}                                for each alert from then on
  *
@@ -60,6 +63,7 @@ export type Request =
   | CancelRequest
   | AsRequest
   | StreamReply
+  | { readonly members: number }
   | { readonly alerts: true }
   | { readonly notices: true };
 
@@ -138,6 +142,8 @@ function requestOf(document: unknown): Request | undefined {
   if (!isRecord(document)) return undefined;
   if ("as" in document) return asOf(document);
   if ("reply" in document) return replyOf(document);
+  if (isCount(document.members) && Object.keys(document).length === 1)
+    return { members: document.members };
   if (document.alerts === true && Object.keys(document).length === 1) return { alerts: true };
   if (document.notices === true && Object.keys(document).length === 1) return { notices: true };
   const { cancel, ...fields } = document;

@@ -1,5 +1,6 @@
 /** Parses the text of the search box into an address of the mesh. */
 import { type MeshSize, numericAddress } from "./layout.ts";
+import { agentNamesIn, agentsOfCluster, findMembers, livePartsOf } from "./tree-names.ts";
 
 /** An address, or why the text is not one. */
 export type SearchResult = { readonly address: string } | { readonly error: string };
@@ -32,6 +33,9 @@ export function findAddress(typed: string, size: MeshSize): SearchResult {
   // Case and trailing spaces are part of a key.
   if (isName(typed.trimStart())) return { address: typed.trimStart() };
   if (numericAddress(size, typed.trim()) !== typed.trim()) return { address: typed.trim() };
+  // A key such as 17 comes before the sector of that number, which has another spelling.
+  const member = findMember(typed.trim(), size);
+  if (member !== undefined) return member;
   const text = typed.trim().toLowerCase();
   if (OTHER_ADDRESS.test(text)) return { address: text };
   const numbers = numbersIn(text);
@@ -57,7 +61,12 @@ export function findAddress(typed: string, size: MeshSize): SearchResult {
 export function suggestAddresses(typed: string, size: MeshSize): string[] {
   if (isName(typed.trimStart())) return [];
   const names = [
-    ...new Set([...treeNamesAfter(typed.trim(), size), ...namesOfPart(typed.trim(), size)]),
+    ...new Set([
+      ...membersMatching(typed.trim(), size, (name, wanted) => name === wanted),
+      ...treeNamesAfter(typed.trim(), size),
+      ...namesOfPart(typed.trim(), size),
+      ...membersMatching(typed.trim(), size, (name, wanted) => name.startsWith(wanted)),
+    ]),
   ].slice(0, MAX_SUGGESTIONS);
   if (names.length > 0) return names;
   // The name of a part that has no number yet, such as "sector-7/clu".
@@ -82,12 +91,42 @@ export function firstAgentOf(address: string, size: MeshSize): number {
   return ((sector - 1) * size.clustersPerSector + cluster - 1) * size.agentsPerCluster + agent - 1;
 }
 
+/** The member with this short name or key. A name that no member has is an error, because a longer one would be another member. */
+function findMember(text: string, size: MeshSize): SearchResult | undefined {
+  if (size.tree?.live === undefined) return undefined;
+  const names = membersMatching(text, size, (name, wanted) => name === wanted);
+  const exact = names.filter((name) => name.endsWith(text));
+  const found = exact.length > 0 ? exact : names;
+  if (found.length === 1) return { address: found[0] };
+  if (found.length > 1) return { error: `Several members match: ${found.join(", ")}.` };
+  const isMeant = Object.values(livePartsOf(size.tree))
+    .flat()
+    .some((part) => text.startsWith(`${part}-`));
+  return isMeant && !size.tree.parts.includes(text) ? { error: `No member ${text}.` } : undefined;
+}
+
+/** The first members whose short name or key matches a text, in any case. */
+function membersMatching(
+  text: string,
+  { tree }: MeshSize,
+  isMatch: (shortName: string, wanted: string) => boolean,
+): string[] {
+  if (tree?.live === undefined || text === "") return [];
+  const asKey = Object.values(livePartsOf(tree))
+    .flat()
+    .map((part) => `${part}-${text}`);
+  const wanted = [text, ...asKey].map((each) => each.toLowerCase());
+  const isWanted = (name: string): boolean => wanted.some((each) => isMatch(name, each));
+  return findMembers(tree, (name) => isWanted(name.toLowerCase()))
+    .slice(0, MAX_SUGGESTIONS)
+    .map(({ name }) => name);
+}
+
 /** The first clusters of the tree that begin with a text, or the agents of the cluster that it names. */
 function treeNamesAfter(text: string, { tree }: MeshSize): string[] {
   if (tree === undefined || text === "") return [];
   const [head] = text.split("/");
-  const agents = tree.agentNames[tree.groupOf[tree.clusterNames.indexOf(head)]] ?? [];
-  const names = [...agents.map((agent) => `${head}/${agent}`), ...tree.clusterNames];
+  const names = [...agentsOfCluster(tree, head), ...tree.clusterNames];
   return names.filter((name) => name.startsWith(text)).slice(0, MAX_SUGGESTIONS);
 }
 
@@ -96,14 +135,15 @@ function namesOfPart(text: string, { tree }: MeshSize): string[] {
   if (tree === undefined || text === "") return [];
   const wanted = text.toLowerCase();
   const matching = (isMatch: (name: string) => boolean): string[] => {
-    const agents = tree.agentNames.map((names) =>
-      names.filter((name) => isMatch(name.toLowerCase())).slice(0, MAX_SUGGESTIONS),
-    );
-    return tree.clusterNames.flatMap((cluster, index) =>
-      isMatch(cluster.toLowerCase())
-        ? cluster
-        : (agents[tree.groupOf[index]] ?? []).map((agent) => `${cluster}/${agent}`),
-    );
+    const found: string[] = [];
+    for (const [index, cluster] of tree.clusterNames.entries()) {
+      if (found.length >= MAX_SUGGESTIONS) break;
+      if (isMatch(cluster.toLowerCase())) found.push(cluster);
+      else
+        for (const agent of agentNamesIn(tree, index))
+          if (isMatch(agent.toLowerCase())) found.push(`${cluster}/${agent}`);
+    }
+    return found;
   };
   const whole = matching((name) => name === wanted || name.replace(/-\d+$/, "") === wanted);
   return (whole.length > 0 ? whole : matching((name) => name.startsWith(wanted))).slice(

@@ -1,12 +1,12 @@
 /** Mouse, touch and keyboard input on the agent map. */
 import { byId } from "./dom.ts";
 import type { Field } from "./field.ts";
-import { addressOfAgent, neighbourOf, type Point } from "./layout.ts";
+import { addressOfAgent, isFree, neighbourOf, type Point } from "./layout.ts";
 
 /** The map's callbacks into the page. */
 export interface FieldActions {
-  /** Opens the panel of an address. `agent` is its index, or −1 for a sector or cluster. */
-  open(address: string, agent: number): void;
+  /** Opens the panel of an address. */
+  open(address: string): void;
   /** Describes a cell's byte in the current view. */
   nameOf(byte: number): string;
 }
@@ -98,7 +98,7 @@ export function openFieldInput(field: Field, actions: FieldActions): () => void 
     const agent = field.agentAt(tapped.x, tapped.y);
     const region = agent < 0 ? field.regionAt(tapped.x, tapped.y) : undefined;
     if (region === undefined) open(agent);
-    else actions.open(region, -1);
+    else actions.open(region);
   }
 
   function onWheel(event: WheelEvent): void {
@@ -144,7 +144,7 @@ export function openFieldInput(field: Field, actions: FieldActions): () => void 
     if (agent < 0) return;
     field.cursor = agent;
     field.ask();
-    actions.open(addressOfAgent(field.layout, agent), agent);
+    if (!isFree(field.layout, agent)) actions.open(addressOfAgent(field.layout, agent));
   }
 
   function zoomAt(factor: number, event: MouseEvent): void {
@@ -174,6 +174,11 @@ export function openFieldInput(field: Field, actions: FieldActions): () => void 
   }
 
   function describe(agent: number): string {
+    const { tree, agentsPerCluster } = field.layout;
+    if (isFree(field.layout, agent)) {
+      const cluster = tree?.clusterNames[Math.floor(agent / agentsPerCluster)];
+      return cluster ? `vacant place in ${cluster}` : "vacant place";
+    }
     const byte = field.byteOf(agent);
     const value = byte === undefined ? "" : ` · ${actions.nameOf(byte)}`;
     return addressOfAgent(field.layout, agent) + value;

@@ -4,7 +4,8 @@ import {
   type CellLayout,
   cellOfAgent,
   fittedName,
-  isVacant,
+  hasCluster,
+  isFree,
   layOut,
   type MeshSize,
   type Point,
@@ -14,6 +15,7 @@ import {
 } from "./layout.ts";
 import type { Palette } from "./palette.ts";
 import type { Theme } from "./theme.ts";
+import { livePartsOf } from "./tree-names.ts";
 import { Viewport } from "./viewport.ts";
 
 /** Cell sizes from which grid lines (device pixels) and labels (CSS pixels) are drawn. */
@@ -184,10 +186,11 @@ export class Field {
 
   #fillImage(cells: Uint8Array): void {
     const { places, agents } = this.layout;
-    const { table } = this.#palette;
+    const { table, free } = this.#palette;
     const pixels = new Uint32Array(this.#image.data.buffer);
     for (let agent = 0; agent < places.length; agent++)
-      if (agents[places[agent]] === agent) pixels[places[agent]] = table[cells[agent]];
+      if (agents[places[agent]] === agent)
+        pixels[places[agent]] = isFree(this.#size, agent) ? free : table[cells[agent]];
     this.#bitmap.getContext("2d")?.putImageData(this.#image, 0, 0);
     this.#dirty = false;
   }
@@ -247,7 +250,7 @@ export class Field {
     const room = (this.layout.clusterWidth + 0.5) * scale;
     const letters = Math.floor(room / context.measureText("m").width);
     for (let agent = 0; agent < places.length; agent += agentsPerCluster) {
-      if (isVacant(this.layout, agent)) continue;
+      if (!hasCluster(this.layout, agent / agentsPerCluster)) continue;
       const { x: px, y: py } = this.pointOf(agent);
       if (px < -scale * agentsPerCluster || px > this.#canvas.width) continue;
       if (py < 0 || py > this.#canvas.height) continue;
@@ -258,7 +261,7 @@ export class Field {
     }
   }
 
-  /** Draws in each visible cell the agent's number, or in a tree its role above its number. */
+  /** Draws in each visible cell the agent's number, or in a tree its role above its number or key. */
   #nameAgents(): void {
     const { width, height, agents, agentsPerCluster } = this.layout;
     const { x, y, scale } = this.viewport;
@@ -268,18 +271,22 @@ export class Field {
     const size = Math.min(12 * this.ratio, scale * (this.layout.tree ? 0.3 : 0.36));
     context.font = `${size}px ui-monospace, monospace`;
     const letters = Math.floor((scale - 2 * this.ratio) / context.measureText("m").width);
+    const liveRoles = this.#size.tree === undefined ? [] : livePartsOf(this.#size.tree).roles;
     context.textAlign = "center";
     context.textBaseline = "middle";
     for (let row = Math.max(0, from.y); row <= Math.min(height - 1, to.y); row++) {
       for (let column = Math.max(0, from.x); column <= Math.min(width - 1, to.x); column++) {
         const agent = agents[row * width + column];
-        if (agent < 0) continue;
+        if (agent < 0 || isFree(this.#size, agent)) continue;
         const byte = this.#cells?.[agent] ?? 0;
         context.fillStyle = isBright(this.#palette.table[byte]) ? "#14191c" : "#f2f5f6";
         const name = treeNameOf(this.layout, agent) ?? String((agent % agentsPerCluster) + 1);
-        const lines = name.split(/-(?=\d+$)/);
+        const role = liveRoles.find((each) => name.startsWith(`${each}-`));
+        const lines = role ? [role, name.slice(role.length + 1)] : name.split(/-(?=\d+$)/);
         for (const [nth, line] of lines.entries()) {
-          const text = line.length > letters ? `${line.slice(0, letters - 1)}…` : line;
+          const cut =
+            role && nth > 0 ? fittedName(line, letters) : `${line.slice(0, letters - 1)}…`;
+          const text = line.length > letters ? cut : line;
           const offset = (nth - (lines.length - 1) / 2) * size * 1.15;
           context.fillText(text, x + (column + 0.5) * scale, y + (row + 0.5) * scale + offset);
         }

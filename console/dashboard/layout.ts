@@ -4,7 +4,7 @@
  * separate sectors and leave space for their names.
  */
 
-import type { TreeNames } from "../../coordination/topology/tree.ts";
+import { agentNamesIn, type KnownTree } from "./tree-names.ts";
 import { type Extent, fittedScale } from "./viewport.ts";
 
 /** Size of a mesh. */
@@ -14,7 +14,7 @@ export interface MeshSize {
   /** The clusters per sector that the mesh started with; the rest are its growth reserve. Default: all. */
   readonly startingClusters?: number;
   readonly agentsPerCluster: number;
-  readonly tree?: TreeNames;
+  readonly tree?: KnownTree;
 }
 
 /** The map's layout, measured in cells. */
@@ -23,7 +23,7 @@ export interface CellLayout extends MeshSize {
   readonly height: number;
   /** Each agent's position in the map: y × width + x. */
   readonly places: Uint32Array;
-  /** The agent at each position, or −1 in a gap and in a tree's vacant place. */
+  /** The agent at each position, or −1 in a gap and in a tree's padding. */
   readonly agents: Int32Array;
   readonly clusterWidth: number;
   readonly sectorWidth: number;
@@ -87,7 +87,7 @@ export function layOut(size: MeshSize, area: Extent): CellLayout {
       for (let nth = 0; nth < agentsPerCluster; nth++) {
         const place = (y + Math.floor(nth / across)) * width + x + (nth % across);
         places[agent] = place;
-        if (!isVacant(size, agent)) agents[place] = agent;
+        if (!isPadding(size, agent)) agents[place] = agent;
         agent++;
       }
     }
@@ -105,18 +105,30 @@ export function layOut(size: MeshSize, area: Extent): CellLayout {
   };
 }
 
-/** The last part of an agent's name in the tree, such as `pump-2`; undefined outside a tree. */
+/** The last part of an agent's name in the tree, such as `pump-2`; empty in a free place, and undefined outside a tree. */
 export function treeNameOf(
   { tree, agentsPerCluster }: MeshSize,
   agent: number,
 ): string | undefined {
-  return tree?.agentNames[tree.groupOf[Math.floor(agent / agentsPerCluster)]]?.[
-    agent % agentsPerCluster
-  ];
+  const [cluster, place] = [Math.floor(agent / agentsPerCluster), agent % agentsPerCluster];
+  if (tree?.agentNames[tree.groupOf[cluster]]?.[place] === undefined) return undefined;
+  return agentNamesIn(tree, cluster)[place] ?? "";
+}
+
+/** Whether a place is for a member, and has none. */
+export function isFree(size: MeshSize, agent: number): boolean {
+  return size.tree?.live !== undefined && treeNameOf(size, agent) === "";
+}
+
+/** Whether a cluster, by its mesh-wide index, is neither padding nor a free place. */
+export function hasCluster(size: MeshSize, cluster: number): boolean {
+  const { tree, agentsPerCluster } = size;
+  if (isPadding(size, cluster * agentsPerCluster)) return false;
+  return tree === undefined || tree.groupOf[cluster] < 0 || tree.clusterNames[cluster] !== "";
 }
 
 /** Whether a place only pads a tree to the shape of its topology. Those of named agents come after the starting clusters. */
-export function isVacant(size: MeshSize, agent: number): boolean {
+function isPadding(size: MeshSize, agent: number): boolean {
   const { tree, agentsPerCluster, clustersPerSector, startingClusters = clustersPerSector } = size;
   const cluster = Math.floor(agent / agentsPerCluster) % clustersPerSector;
   return tree !== undefined && cluster < startingClusters && treeNameOf(size, agent) === undefined;
@@ -144,7 +156,7 @@ export function neighbourOf(layout: CellLayout, agent: number, dx: number, dy: n
 export function addressOfAgent(size: MeshSize, agent: number): string {
   const cluster = Math.floor(agent / size.agentsPerCluster);
   const name = treeNameOf(size, agent);
-  if (name !== undefined) return `${size.tree?.clusterNames[cluster]}/${name}`;
+  if (name) return `${size.tree?.clusterNames[cluster]}/${name}`;
   const sector = Math.floor(cluster / size.clustersPerSector);
   const inSector = cluster % size.clustersPerSector;
   return `sector-${sector + 1}/cluster-${inSector + 1}/agent-${(agent % size.agentsPerCluster) + 1}`;
@@ -173,7 +185,7 @@ export function clustersIn(size: MeshSize, address: string): string[] {
   if (covered === undefined) return [];
   const length = size.startingClusters ?? covered.count;
   return Array.from({ length }, (_, nth) => covered.first + nth)
-    .filter((cluster) => !isVacant(size, cluster * size.agentsPerCluster))
+    .filter((cluster) => hasCluster(size, cluster))
     .map((cluster) => addressOfCluster(size, cluster));
 }
 
@@ -199,7 +211,8 @@ export function regionAt(
     if (y < corner.y - SECTOR_GAP_Y || y >= corner.y + layout.sectorHeight) continue;
     const below = layout.agents[(y + 1) * layout.width + x] ?? -1;
     if (below < 0 || (y < corner.y && !hasClusterNames)) return regionOfSector(layout, sector);
-    return addressOfCluster(layout, Math.floor(below / layout.agentsPerCluster));
+    const cluster = Math.floor(below / layout.agentsPerCluster);
+    return hasCluster(layout, cluster) ? addressOfCluster(layout, cluster) : `sector-${sector + 1}`;
   }
   return undefined;
 }
@@ -220,7 +233,7 @@ export function numericAddress({ tree, clustersPerSector }: MeshSize, address: s
   if (tree === undefined || cluster < 0 || deeper !== undefined) return address;
   const ofCluster = `sector-${Math.floor(cluster / clustersPerSector) + 1}/cluster-${(cluster % clustersPerSector) + 1}`;
   if (agent === undefined) return ofCluster;
-  const place = tree.agentNames[tree.groupOf[cluster]].indexOf(agent);
+  const place = agent === "" ? -1 : agentNamesIn(tree, cluster).indexOf(agent);
   return place < 0 ? address : `${ofCluster}/agent-${place + 1}`;
 }
 

@@ -31,6 +31,7 @@ import { Travel } from "./panels/travel-chart.ts";
 import { openSearch } from "./search-box.ts";
 import { DashboardSession, RequestRefusedError } from "./session.ts";
 import { openTheme, showTheme, type Theme } from "./theme.ts";
+import { applyMemberChanges, forgetMembers, type MemberChange } from "./tree-names.ts";
 import { openViewSwitch, showLegend } from "./view-switch.ts";
 import type { FeedHealth, FeedHello, FeedKinds, FeedMessage } from "./wire.ts";
 
@@ -55,6 +56,8 @@ function openDashboard(session: DashboardSession): void {
   let showAgent: ((address: string) => void) | undefined;
   /** The first hello, without its time. */
   let shape: string | undefined;
+  /** The address whose panel is open. */
+  let opened: string | undefined;
   let status: Status | undefined;
   /** When `status` was read, by the mesh's clock. */
   let statusMs: number | undefined;
@@ -105,6 +108,7 @@ function openDashboard(session: DashboardSession): void {
   function onMessage(message: FeedMessage): void {
     nowMs = message.nowMs ?? nowMs;
     if (message.hello !== undefined) onHello(message.hello);
+    if (message.members !== undefined) onMembers(message.members);
     if (message.events !== undefined) events.add(message.events);
     if (message.samples !== undefined) addSamples(message.samples, message.ended !== undefined);
     if (message.health !== undefined) health = message.health;
@@ -115,6 +119,22 @@ function openDashboard(session: DashboardSession): void {
     if (message.kpis !== undefined) showKpis(message.kpis as Record<string, unknown>);
     if (message.ended !== undefined) onEnded(message);
     if (message.operations !== undefined) onOperations(message.operations as Operation[]);
+  }
+
+  function onMembers(changes: readonly MemberChange[]): void {
+    const tree = field?.layout.tree;
+    if (tree === undefined) return;
+    applyMemberChanges(tree, changes);
+    // The open member may have left, and its place may have another.
+    markOpened(opened);
+    field?.paint(palette, theme);
+  }
+
+  function markOpened(address: string | undefined): void {
+    opened = address;
+    if (field === undefined) return;
+    const numeric = numericAddress(field.layout, address ?? "");
+    field.markOpened(numeric.includes("/agent-") ? firstAgentOf(numeric, field.layout) : -1);
   }
 
   function onStatus(next: Status): void {
@@ -129,21 +149,22 @@ function openDashboard(session: DashboardSession): void {
   /** Sent once per connection, which may be to another process than before. */
   function onHello(size: FeedHello): void {
     events.clear();
-    events.size = size;
     operation = undefined;
     health = undefined;
     const shapeNow = JSON.stringify({ ...size, nowMs: 0 });
     shape ??= shapeNow;
     // The map and the panels are built for one tree, one set of kinds and one version of the server.
     if (shapeNow !== shape) location.reload();
+    if (field?.layout.tree !== undefined) forgetMembers(field.layout.tree);
     if (field !== undefined) return;
+    events.size = size;
     showActs = openActs(session, size, () => nowMs);
     const page = { size, nowMs: () => nowMs, open: find };
-    showAgent = agentPanel(session, page, () => field?.markOpened(-1));
+    showAgent = agentPanel(session, page, () => markOpened(undefined));
     field = new Field(byId<HTMLCanvasElement>("cells"), size, palette, theme);
     afterCells = openFieldInput(field, {
-      open(address, agent) {
-        field?.markOpened(agent);
+      open(address) {
+        markOpened(address);
         showAgent?.(address);
       },
       nameOf: (byte) => palette.nameOf(byte),
@@ -221,7 +242,7 @@ function openDashboard(session: DashboardSession): void {
   function find(address: string): void {
     if (field === undefined) return;
     const agent = firstAgentOf(address, field.layout);
-    field.markOpened(numericAddress(field.layout, address).includes("/agent-") ? agent : -1);
+    markOpened(address);
     if (agent >= 0) {
       field.cursor = agent;
       field.centre(agent);

@@ -12,6 +12,8 @@ export const VIEWS: readonly View[] = ["impedance", "state", "class", "breaker",
 export interface Palette {
   /** By cell byte: the RGBA pixel in canvas memory order. */
   readonly table: Uint32Array;
+  /** The pixel of a free place for a member, whatever its byte is. */
+  readonly free: number;
   /** For a continuous scale: its colours from low to high. */
   readonly ramp: readonly string[] | undefined;
   /** Each colour and what it stands for. */
@@ -37,8 +39,8 @@ const SLOW: Readonly<Record<Theme, string>> = { light: "#d1552f", dark: "#f0794f
 /** Agents that are not up. Distinct from fast ones, which are pale in the light theme and dark in the dark theme. */
 const GONE: Readonly<Record<Theme, string>> = { light: "#d99aae", dark: "#7a3049" };
 const FROZEN: Readonly<Record<Theme, string>> = { light: "#8ec5ff", dark: "#4a8fe0" };
-/** A vacant slot, barely visible. */
-const EMPTY: Readonly<Record<Theme, string>> = { light: "#f3f5f6", dark: "#141a1f" };
+/** A vacant place, fainter than any agent. */
+const EMPTY: Readonly<Record<Theme, string>> = { light: "#eef0f1", dark: "#141a1f" };
 const NEUTRAL: Readonly<Record<Theme, string>> = { light: "#e3e7e9", dark: "#1b2329" };
 
 /** A label and a colour per theme, for one state, class, breaker state or operation mark. */
@@ -128,6 +130,7 @@ function impedancePalette(theme: Theme): Palette {
   table[VACANT] = packed(rgbOf(EMPTY[theme]));
   return {
     table,
+    free: table[VACANT],
     ramp: [0, 0.25, 0.5, 0.75, 1].map((at) => rampColour(theme, at)),
     legend: [
       { word: "slow, over 800", colour: SLOW[theme] },
@@ -148,6 +151,7 @@ function namedPalette(rows: readonly Row[], theme: Theme): Palette {
   for (const [byte, colour] of colours.entries()) table[byte] = packed(rgbOf(colour));
   return {
     table,
+    free: packed(rgbOf(EMPTY[theme])),
     ramp: undefined,
     legend: rows.map(([word], byte) => ({ word, colour: colours[byte] })),
     nameOf: (byte) => rows[byte]?.[0] ?? "unknown",

@@ -12,7 +12,7 @@
  * pairs of a number of cells to skip (u16) and the next cell's new byte; a skip of 65,535 changes no cell. A page that
  * misses a frame requests the column again.
  */
-import type { TreeNames } from "../../coordination/topology/tree.ts";
+import type { KnownTree, MemberChange } from "./tree-names.ts";
 
 /** The WebSocket subprotocol. The token is offered as a second subprotocol, prefixed with `token.`. */
 export const FEED_PROTOCOL = "mesh30k.feed.1";
@@ -71,8 +71,8 @@ export interface FeedHello {
   readonly startingClusters: number;
   readonly agentsPerCluster: number;
   readonly agents: number;
-  /** Absent if the mesh has no tree. */
-  readonly tree?: TreeNames;
+  /** Absent if the mesh has no tree. It has no members, which follow in `members`. */
+  readonly tree?: KnownTree;
   readonly version: string;
   /** The current time, ms since 1970, on the clock that all of the feed's times use. */
   readonly nowMs: number;
@@ -119,6 +119,7 @@ export interface FeedSample {
  * A text message from the server.
  *
  * - `hello` comes first.
+ * - `members` comes before a frame of cells, with the members that have joined or left. At first those are all of them.
  * - `status` and `kpis` come once a second, and so does `kinds` in a mesh that has any.
  * - `health` comes every few seconds.
  * - `operations` comes with each frame of cells while any are in flight, and once more when none is left. It leaves out
@@ -128,6 +129,7 @@ export interface FeedSample {
  */
 export interface FeedMessage {
   readonly hello?: FeedHello;
+  readonly members?: readonly MemberChange[];
   readonly status?: unknown;
   readonly health?: FeedHealth;
   readonly kpis?: unknown;

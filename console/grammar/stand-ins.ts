@@ -4,7 +4,7 @@
  * and role with that of a sector, and the names are put back into the result.
  */
 import { keyOfName } from "../../api/named/name.ts";
-import type { TreeNames } from "../../coordination/topology/tree.ts";
+import type { KnownTree } from "../dashboard/tree-names.ts";
 import { type Extent, TreeWords } from "./tree-words.ts";
 import type { Understanding } from "./understand.ts";
 
@@ -32,7 +32,7 @@ export class StandIns {
   #names: string[] = [];
 
   /** `kinds` are the names of the mesh's kinds, `services` those of its services, and `tree` those in its tree. */
-  constructor(kinds: readonly string[], services: readonly string[] = [], tree?: TreeNames) {
+  constructor(kinds: readonly string[], services: readonly string[] = [], tree?: KnownTree) {
     this.#tree = new TreeWords(tree);
     this.#services = services;
     this.#kinds = kinds;
@@ -62,6 +62,11 @@ export class StandIns {
   /** Whether a text has a word that can only be a name of the tree. */
   hasTreeName(text: string): boolean {
     return this.#tree.hasName(text);
+  }
+
+  /** Call it when the members of the tree have changed. */
+  noteMembersChanged(): void {
+    this.#tree.forgetSpellings();
   }
 
   /** Forgets all stand-ins. Call it between sentences. */

@@ -1,6 +1,6 @@
 /** Finds the names of a tree in a sentence. */
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
-import type { TreeNames } from "../../coordination/topology/tree.ts";
+import { agentNamesIn, type KnownTree, livePartsOf } from "../dashboard/tree-names.ts";
 
 /** What a name stands for: one agent, one cluster, or the agents of a role or of a group with several clusters. */
 export type Extent = "agent" | "cluster" | "several";
@@ -11,7 +11,7 @@ const ARTICLES = "(?:(?:the|my|our|all) )*";
 
 /** The words of one tree. Names are matched in any case, and replaced in the tree's own spelling. */
 export class TreeWords {
-  readonly #tree: TreeNames;
+  readonly #tree: KnownTree;
   /** Matches what can only be meant as a name, whether or not the tree has it: `line-7`, `office/reader`, `cab07`. */
   readonly #certain: RegExp;
   /** Matches what may also be ordinary words: `office`, `the lamps`, `lamp p17`. */
@@ -20,7 +20,7 @@ export class TreeWords {
   #spellings: Map<string, string[]> | undefined;
 
   /** Without a tree, no word is a name. */
-  constructor(tree: TreeNames = { clusterNames: [], groupOf: [], agentNames: [], parts: [] }) {
+  constructor(tree: KnownTree = { clusterNames: [], groupOf: [], agentNames: [], parts: [] }) {
     this.#tree = tree;
     const anyOf = (words: readonly string[]): string =>
       `(?:${[...new Set(words)].join("|") || "(?!)"})`;
@@ -29,9 +29,13 @@ export class TreeWords {
     const coded = anyOf(
       tree.parts.filter((name) => /\d/.test(name)).map((name) => name.replaceAll(/\d+/g, "\\d+")),
     );
+    const { groups, roles } = livePartsOf(tree);
     const forms = [
+      // A member's key needs no digit. The name of one that has left must not read as ordinary words.
+      String.raw`${anyOf(groups)}-[\w-]+/[\w-]+`,
       String.raw`(?:${part}|${coded})(?:-\d+)?/[\w-]+`,
       String.raw`${part}-(?:\w+-)*\w*\d[\w-]*`,
+      String.raw`${anyOf([...groups, ...roles])}-[\w-]+`,
       coded,
     ];
     this.#certain = new RegExp(String.raw`${BEFORE}${anyOf(forms)}(?![\w:-])`, "gi");
@@ -53,7 +57,10 @@ export class TreeWords {
     if (parts.includes(address)) return "several";
     if (!this.hasName(address)) return undefined;
     const [, own] = address.split("/");
-    if (own === undefined) return "cluster";
+    if (own === undefined)
+      return livePartsOf(this.#tree).roles.some((role) => address.startsWith(`${role}-`))
+        ? "agent"
+        : "cluster";
     return parts.includes(own) && this.#fullName(address) === undefined ? "several" : "agent";
   }
 
@@ -76,6 +83,11 @@ export class TreeWords {
     });
   }
 
+  /** Call it when the members of the tree have changed. */
+  forgetSpellings(): void {
+    this.#spellings = undefined;
+  }
+
   /** The cluster or agent that a word names; undefined unless there is exactly one. */
   #fullName(word: string): string | undefined {
     this.#spellings ??= spellingsOf(this.#tree);
@@ -84,14 +96,15 @@ export class TreeWords {
   }
 }
 
-function spellingsOf({ clusterNames, groupOf, agentNames }: TreeNames): Map<string, string[]> {
+function spellingsOf(tree: KnownTree): Map<string, string[]> {
   const spellings = new Map<string, string[]>();
   const add = (word: string, name: string): void =>
     void getOrCreate(spellings, word.toLowerCase(), () => []).push(name);
-  for (const [index, cluster] of clusterNames.entries()) {
+  for (const [index, cluster] of tree.clusterNames.entries()) {
     if (cluster !== "") add(cluster, cluster);
-    for (const own of agentNames[groupOf[index]] ?? [])
-      for (const word of [own, `${cluster}/${own}`]) add(word, `${cluster}/${own}`);
+    for (const own of agentNamesIn(tree, index))
+      for (const word of own === "" ? [] : [own, `${cluster}/${own}`])
+        add(word, `${cluster}/${own}`);
   }
   return spellings;
 }

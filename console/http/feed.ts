@@ -4,7 +4,7 @@ import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { isRecord, parseJson } from "../../coordination/primitives/values.ts";
-import { namesOfTree } from "../../coordination/topology/tree.ts";
+import type { PlacedTree } from "../../coordination/topology/tree.ts";
 import { packageVersion } from "../../platform/version.ts";
 import { WebSocket, WebSocketServer } from "../../platform/websocket.ts";
 import {
@@ -14,6 +14,7 @@ import {
   type FeedMessage,
   type FeedRequest,
 } from "../dashboard/wire.ts";
+import { declaredNamesOf, MemberFollower } from "../process/member-follower.ts";
 import { FeedSource, type FeedViewer } from "./feed-source.ts";
 
 /** Maximum concurrent viewers. */
@@ -22,6 +23,8 @@ export const MAX_VIEWERS = 32;
 const MAX_REQUEST_BYTES = 1_024;
 /** Maximum bytes buffered for a slow viewer. Beyond that, frames are skipped. */
 const MAX_UNREAD_BYTES = 1_048_576;
+/** About this many members' names go with one frame, so that they fit into {@link MAX_UNREAD_BYTES}. */
+const MEMBERS_PER_FRAME = 4_000;
 /** Ping interval. A viewer that has not answered by the next ping is disconnected. */
 const PING_MS = 15_000;
 /** WebSocket close codes (RFC 6455). */
@@ -43,9 +46,11 @@ export class DashboardFeed {
   });
   readonly #source: FeedSource;
   readonly #hello: () => FeedMessage;
+  readonly #tree: PlacedTree | undefined;
 
   constructor(mesh: Mesh, nowMs: () => number) {
     this.#hello = () => helloOf(mesh, nowMs());
+    this.#tree = mesh.topology.tree;
     this.#source = new FeedSource(mesh, nowMs);
   }
 
@@ -62,7 +67,7 @@ export class DashboardFeed {
   /** Completes an already authorized upgrade request and adds its viewer. */
   accept(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     this.#server.handleUpgrade(request, socket, head, (webSocket) => {
-      serveViewer(webSocket, this.#source, this.#hello());
+      serveViewer(webSocket, this.#source, this.#hello(), this.#tree);
     });
   }
 
@@ -87,7 +92,7 @@ function helloOf({ topology, named }: Mesh, nowMs: number): FeedMessage {
     ...(remote && { remote }),
     ...(http && { http }),
   }));
-  const tree = topology.tree && { tree: namesOfTree(topology.tree) };
+  const tree = topology.tree && { tree: declaredNamesOf(topology.tree) };
   return { hello: { ...size, ...tree, version: packageVersion(), nowMs, ...(kinds && { kinds }) } };
 }
 
@@ -102,7 +107,9 @@ export function serveViewer(
   socket: FeedSocket,
   source: FeedSource,
   hello: FeedMessage,
+  tree?: PlacedTree,
 ): FeedViewer {
+  const follower = new MemberFollower(tree);
   let column: CellColumnName = "impedance";
   let isPaused = false;
   /** Whether the page has the frame on which the next delta is based. */
@@ -116,6 +123,9 @@ export function serveViewer(
     frame(shown, delta, whole) {
       if (shown !== column) return;
       const isSkipped = isBehind();
+      // Names wait for an empty buffer. A full one would cost the viewer its connection at the next status.
+      const members = socket.bufferedAmount === 0 ? follower.next(MEMBERS_PER_FRAME) : [];
+      if (members.length > 0) viewer.message({ members });
       if (!isSkipped) socket.send(isInStep ? delta : whole());
       isInStep = !isSkipped;
     },

@@ -141,10 +141,11 @@ function callerOf({ mcpReq }: ServerContext): McpCaller {
 }
 
 /** Completes the address in a resource's URI. */
-function completionOf(
+async function completionOf(
   session: McpSession,
   { ref, argument }: Pick<CompleteRequest["params"], "ref" | "argument">,
-): { completion: { values: string[]; total: number; hasMore: boolean } } {
+): Promise<{ completion: { values: string[]; total: number; hasMore: boolean } }> {
+  await session.line.updateMembers();
   const all =
     ref.type === "ref/resource" && argument.name === "address"
       ? completions(ref.uri, argument.value, session.line.size)

@@ -96,6 +96,11 @@ export function textWithoutSecrets(text: string): string {
   return isWhole ? plain : `${plain.slice(0, MAX_TEXT)}… (${text.length})`;
 }
 
+/** A command's own argument `key` names a member. Within a message or a member's arguments, a `key` may be a secret. */
+function isSecret(name: string, depth: number): boolean {
+  return SECRET_MEMBER.test(name) && !(depth === 0 && name === "key");
+}
+
 function escaped(value: unknown, depth: number, reading: Reading): unknown {
   if (reading.left <= 0) return "…";
   reading.left--;
@@ -116,7 +121,7 @@ function escaped(value: unknown, depth: number, reading: Reading): unknown {
     .slice(0, MAX_MEMBERS)
     .map(([name, each]) => [
       name.slice(0, MAX_TEXT),
-      SECRET_MEMBER.test(name) ? HIDDEN : escaped(each, depth + 1, reading),
+      isSecret(name, depth) ? HIDDEN : escaped(each, depth + 1, reading),
     ]);
   if (members.length > MAX_MEMBERS) kept.push(["…", members.length]);
   return Object.fromEntries(kept);

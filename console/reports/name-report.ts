@@ -3,7 +3,7 @@
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import type { UnreadableStates } from "../../api/named/named-agents.ts";
-import { isTreeName } from "../../coordination/topology/address.ts";
+import { isTreeName, isTreeSelection } from "../../coordination/topology/address.ts";
 import { formatMs, formatNumber } from "../terminal/format.ts";
 import { shownAddress } from "../terminal/names.ts";
 import { delayOf } from "../terminal/row.ts";
@@ -46,7 +46,8 @@ export async function nameReport(mesh: Mesh, target: string): Promise<NameReport
   ).length;
   const unreadable = await unreadableOf(mesh, target);
   // This rejects unless the agent is only unloaded.
-  if (rows.length + absent === 0 && !isKind && unreadable === undefined) await mesh.why(target);
+  const mayBeEmpty = isKind || isTreeSelection(mesh.topology, target);
+  if (rows.length + absent === 0 && !mayBeEmpty && unreadable === undefined) await mesh.why(target);
   const silence = silenceOfListing(mesh, rows);
   const freezes = freezeFinder(mesh);
   const running = rows.filter((row) => freezes(row).length === 0);
@@ -99,8 +100,9 @@ function doubtfulLines({ doubtful = [] }: NameReport): string[] {
 export function renderNameReport(report: NameReport, style: Style): string {
   const { target, agents, frozen, absent, unreadable, slowest, concerns, recommendation } = report;
   const title = `${shownAddress(target)} Status:`;
+  const none = target.includes(":") ? "No agent is in memory" : "It has no agents";
   if (agents.total + absent === 0 && unreadable === undefined)
-    return renderSilence(`${title}\n- No agent is in memory`, report, style);
+    return renderSilence(`${title}\n- ${none}`, report, style);
   const lines = [
     title,
     `- ${formatNumber(agents.active)}/${formatNumber(agents.total)} agents active`,

@@ -99,8 +99,9 @@ function clustersOf(mesh: Mesh, target: string): readonly ClusterSummary[] {
   const [sector] = withoutTreeName(mesh.topology, target).split("/");
   const all = mesh.clusters(sector);
   const found = target === sector ? all : all.filter(({ clusterId }) => clusterId === target);
-  // A sector of named agents has no clusters while none of them is active.
-  if (found.length > 0 || (target === sector && mesh.named !== undefined)) return found;
+  // A sector has no clusters while none of its named agents is active, or none of its places has a member.
+  const mayBeEmpty = (mesh.named ?? mesh.topology.tree?.members) !== undefined;
+  if (found.length > 0 || (target === sector && mayBeEmpty)) return found;
   throw new MeshError(
     "MESH_UNKNOWN_ACTOR",
     `status: target: ${sector} has ${all.length} clusters, got ${target}`,

@@ -16,6 +16,7 @@ import {
   stateOf,
 } from "../terminal/row.ts";
 import { type Style, styleState } from "../terminal/style.ts";
+import { type MemberPlaces, placesInWords, placesOf } from "./member-places.ts";
 import { restartsInWords } from "./restart-counts.ts";
 
 /** A node of the tree, with the health of its subtree. */
@@ -25,6 +26,8 @@ export interface TreeNode {
   readonly agents: number;
   readonly active: number;
   readonly meanImpedance: number;
+  /** Only for a group, cluster or role: how full its parts with `max` are; absent if it has none. */
+  readonly places?: readonly MemberPlaces[];
   /** Restarts of the agents and children at or below it; absent if there are none. */
   readonly restarts?: number;
   /** Only for an agent or a child: its descendants' part of `restarts`; absent if there are none. */
@@ -122,7 +125,7 @@ function topologyOf(mesh: Mesh, address: string | undefined, depth: number): Tre
 /** The agents of a role, those of a kind (`lamp:*`) that are in memory, or the one with a name, below that selection. */
 export async function namedTreeOf(mesh: Mesh, address: string): Promise<TreeNode> {
   const rows = await mesh.listAgents({ within: address, limit: mesh.topology.agents });
-  return totalOf(address, rows.map(agentNode));
+  return withPlaces(mesh, totalOf(address, rows.map(agentNode)));
 }
 
 /** The tree as an outline. */
@@ -145,8 +148,13 @@ function groupNodes(mesh: Mesh, depth: number, only?: string): TreeNode[] | unde
     );
     if (clusters[0]?.address === name) return expanded(clusters[0], depth);
     const below = depth > 0 ? clusters.map((node) => expanded(node, depth - 1)) : [];
-    return { ...totalOf(name, clusters), below };
+    return withPlaces(mesh, { ...totalOf(name, clusters), below });
   });
+}
+
+function withPlaces({ topology }: Mesh, node: TreeNode): TreeNode {
+  const places = placesOf(topology, node.address);
+  return places.length === 0 ? node : { ...node, places };
 }
 
 /** The node above these. */
@@ -173,13 +181,15 @@ function sectorNodes(mesh: Mesh, depth: number): TreeNode[] {
 }
 
 function clusterNodes(mesh: Mesh, sector: string, depth: number): TreeNode[] {
-  return mesh.clusters(sector).map((cluster) => ({
-    address: cluster.clusterId,
-    agents: cluster.agentCount,
-    active: cluster.activeCount,
-    meanImpedance: cluster.meanImpedance,
-    below: depth > 1 ? agentNodes(mesh, cluster.clusterId) : [],
-  }));
+  return mesh.clusters(sector).map((cluster) =>
+    withPlaces(mesh, {
+      address: cluster.clusterId,
+      agents: cluster.agentCount,
+      active: cluster.activeCount,
+      meanImpedance: cluster.meanImpedance,
+      below: depth > 1 ? agentNodes(mesh, cluster.clusterId) : [],
+    }),
+  );
 }
 
 function agentNodes(mesh: Mesh, cluster: string): TreeNode[] {
@@ -207,10 +217,11 @@ function branchOf(node: TreeNode, parent: string, style: Style): Branch {
   const inside = parent !== "" && node.address.startsWith(`${parent}/`);
   const name = inside ? node.address.slice(parent.length + 1) : node.address;
   const restarts = node.restarts === undefined ? "" : `, ${style.yellow(restartsInWords(node))}`;
+  const places = node.places === undefined ? "" : `; ${node.places.map(placesInWords).join(", ")}`;
   const below = node.below.map((child) => branchOf(child, node.address, style));
   if (node.moreChildren !== undefined)
     below.push({ text: style.dim(`and ${formatNumber(node.moreChildren)} more`), below: [] });
-  return { text: `${style.bold(name)}  ${summary(node, style)}${restarts}`, below };
+  return { text: `${style.bold(name)}  ${summary(node, style)}${restarts}${places}`, below };
 }
 
 function summary(node: TreeNode, style: Style): string {

@@ -1,3 +1,4 @@
+import { countAgents } from "../../actors/inspection/agent-counts.ts";
 import type { StatusReader } from "../../actors/inspection/status.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
@@ -48,6 +49,19 @@ export function meshReader(
     return children;
   }
 
+  /** In a tree with members, a cluster exists while it has a name, even without agents. */
+  function exists(cluster: number): boolean {
+    const { tree } = topology;
+    if (tree?.members !== undefined && tree.groupOf[cluster] >= 0)
+      return tree.clusterNames[cluster] !== "";
+    return clusters.agentCount[cluster] > 0 || clusters.lastUpdatedMs[cluster] === 0;
+  }
+
+  /** The agents of the `nth` run of rows, in a tree with members. A summary would lack those added since its heartbeat. */
+  function countNow(nth: number, rows: number): { total: number; active: number } | undefined {
+    return topology.tree?.members && countAgents(view, nth * rows, (nth + 1) * rows);
+  }
+
   return {
     agents(filter: AgentFilter = {}): readonly AgentImpedance[] {
       const rows = rowsOf(filter.within ?? filter.capability ?? filter.class);
@@ -74,27 +88,32 @@ export function meshReader(
       const index = indexOfAddress(topology, sector);
       const place = index < 0 ? -1 : sectorOf(topology, index);
       if (place < 0) {
-        const named = topology.tree
-          ? `, or a cluster such as ${topology.tree.clusterNames.find(Boolean)}`
-          : "";
-        throw new UnknownActorError(sector, `sector-1 to sector-${topology.sectors}${named}`);
+        const example = topology.tree?.clusterNames.find(Boolean);
+        const named = example === undefined ? "" : `, or a cluster such as ${example}`;
+        const member = topology.tree?.members ? ", or a member that was added and not removed" : "";
+        throw new UnknownActorError(
+          sector,
+          `sector-1 to sector-${topology.sectors}${named}${member}`,
+        );
       }
       const { clustersPerSector } = topology;
       const all = Array.from(
         { length: clustersPerSector },
         (_, i) => place * clustersPerSector + i,
       );
-      return all
-        .filter(
-          (cluster) => clusters.agentCount[cluster] > 0 || clusters.lastUpdatedMs[cluster] === 0,
-        )
-        .map((cluster) => statusReader.clusterSummary(cluster));
+      return all.filter(exists).map((cluster) => {
+        const summary = statusReader.clusterSummary(cluster);
+        const now = countNow(cluster, topology.agentsPerCluster);
+        return now ? { ...summary, agentCount: now.total, activeCount: now.active } : summary;
+      });
     },
 
     sectors(): readonly SectorSummary[] {
-      return Array.from({ length: topology.sectors }, (_, sector) =>
-        statusReader.sectorSummary(sector),
-      );
+      return Array.from({ length: topology.sectors }, (_, sector) => {
+        const summary = statusReader.sectorSummary(sector);
+        const now = countNow(sector, topology.agentsPerSector);
+        return now ? { ...summary, totalAgents: now.total, activeAgents: now.active } : summary;
+      });
     },
 
     /** Addresses, best first. Throws InvalidOptionError when the mesh has no such capability. */

@@ -359,6 +359,8 @@ test("every command has a test case here", () => {
     "export",
     "import",
     "destroy",
+    "add",
+    "remove",
     "compact",
     "browse",
     "check",

@@ -3,6 +3,7 @@
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { LogEntry, LogEntryLevel } from "../../../api/services/log-api.ts";
 import { isInTreePart, isTreeName } from "../../../coordination/topology/address.ts";
+import type { PlacedTree } from "../../../coordination/topology/tree.ts";
 import { systemClock } from "../../../platform/clock.ts";
 import { RECENT_LINES } from "../../../platform/logging/recent-log.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
@@ -78,17 +79,34 @@ export const logsCommand: MeshCommand = meshCommand({
 
 /** Returns whether a line mentions `about`. A word that is no name of the tree was probably meant as a text to search for. */
 function matcherOf({ topology }: Mesh, about: string): (line: string) => boolean {
-  if (isTreeName(topology, about))
+  const { tree } = topology;
+  if (isTreeName(topology, about) || namesOfMember(tree, about).length > 0)
     return (line) =>
       (line.match(/[\w-]+(?:\/[\w-]+)?/g) ?? []).some(
         (word) =>
-          [word, word.replace(/-\d+$/, "")].includes(about) || isInTreePart(topology, word, about),
+          [word, word.replace(/-\d+$/, ""), ...namesOfMember(tree, word)].includes(about) ||
+          isInTreePart(topology, word, about),
       );
   const isAddress = ADDRESS.test(about) || NAME.test(about);
   if (!isAddress && !(about === "orchestrator" && topology.tree !== undefined))
     throw usageError("logs", noAddress(about), "about");
   const pattern = patternOf(about);
   return (line) => pattern.test(line);
+}
+
+/**
+ * The names that select a member or an agent of one: its own, and its cluster's, role's and group's. They are read from the text,
+ * because the log outlasts a removed member. None for any other name.
+ */
+function namesOfMember(tree: PlacedTree | undefined, name: string): string[] {
+  if (tree?.members === undefined) return [];
+  const [head, own = head] = name.split("/");
+  const groups = tree.layout.filter((group) => group.isLive && head.startsWith(`${group.name}-`));
+  const roles = (groups.length > 0 ? groups : tree.layout)
+    .flatMap((group) => group.roles)
+    .filter((role) => (role.isLive || groups.length > 0) && `${own}-`.startsWith(`${role.name}-`));
+  const parts = [...groups, ...roles].map((part) => part.name);
+  return parts.length === 0 ? [] : [head, own, ...parts];
 }
 
 function noAddress(about: string): string {

@@ -80,7 +80,7 @@ export const treeCommand: MeshCommand = meshCommand({
   help: "Show the tree of the mesh, or of one sector or cluster.",
   details:
     "Without an address, shows the sectors, or the groups of a tree with names. For a sector or group it shows the clusters, and for a cluster the agents, whose " +
-    "spawned children are one level deeper. Each line counts the restarts at or below it.",
+    "spawned children are one level deeper. Each line counts the restarts at or below it, and the members of groups and roles with max.",
   parameters: {
     address: addressArgument(
       groupOrName().optional(),

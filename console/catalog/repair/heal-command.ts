@@ -148,8 +148,7 @@ function doneLines(result: HealResult): string[] {
   if (restarted > 0) lines.push(`${formatCount(restarted, "agent")} restarted`);
   if (replaced > 0) lines.push(`${formatCount(replaced, "agent")} replaced`);
   for (const { from } of contexts) lines.push(`Context synced from ${headline(from)}`);
-  for (const cluster of broughtHome)
-    lines.push(`${cluster.toUpperCase()} returned to its own lead`);
+  for (const cluster of broughtHome) lines.push(`${headline(cluster)} returned to its own lead`);
   if (circuits.length > 0)
     lines.push(
       circuits.length === 1 ? "Circuit breaker reset" : `${circuits.length} circuit breakers reset`,
@@ -184,7 +183,7 @@ function more(count: number): string {
 
 /** An address in upper case, except that case is part of a key, and of a name in a tree. */
 function headline(address: string): string {
-  return /^(?:(?:sector|spawned|worker)-\d|(?:orchestrator|mesh)$)[^:]*$/.test(address)
+  return /^(?:(?:sector|spawned|worker)-\d+(?![\w-])|(?:orchestrator|mesh)$)[^:]*$/.test(address)
     ? address.toUpperCase()
     : address;
 }

@@ -58,6 +58,8 @@ async function runOne(
   const form: Form = frontEnd.json ? "flat-json" : invocation.json ? "json" : "page";
   const configured: FrontEnd = { ...frontEnd, json: form !== "page", meshSize: mesh.size };
   try {
+    // `say` reads the members from `meshSize`.
+    if (command.needs === "none") await mesh.updateMembers();
     return await perform(configured, { ...line, form, signal, once: true, reach: () => mesh });
   } catch (error) {
     if (frontEnd.json) printJson(frontEnd, { command: command.name, error: problemOf(error) });

@@ -31,6 +31,7 @@ import { onStopRequest } from "../../process/stop-requests.ts";
 import { Repl } from "../../repl.ts";
 import { followIncidents } from "../../reports/incident-notices.ts";
 import { kindsOf } from "../../reports/kind-counts.ts";
+import { membersLine } from "../../reports/member-places.ts";
 import { describeOutage } from "../../reports/silent-nodes.ts";
 import { type StatusDocument, statusDocument } from "../../reports/status.ts";
 import { ConsoleError, EXIT } from "../../terminal/exit.ts";
@@ -189,7 +190,7 @@ export async function runMesh(
     const { agents, workers, uptimeMs } = mesh.status();
     const names = mesh.named?.kinds.map(({ name }) => name);
     const parts = present([
-      !hasOnlyKinds(settings) && `${formatNumber(agents.total)} agents`,
+      !hasOnlyKinds(settings) && formatCount(agents.total, "agent"),
       names && `${formatCount(names.length, "kind")} (${names.join(", ")})`,
     ]);
     tell(
@@ -201,6 +202,7 @@ export async function runMesh(
     );
     const lines = present([
       restoredLine(mesh),
+      membersLine(mesh.topology),
       typed &&
         settings.log !== "silent" &&
         escapeControls(`log: ${logFile}; logs shows its newest lines`),
