@@ -19,6 +19,7 @@ import { workerKill } from "./faults/worker-kill.ts";
 import type { Bench } from "./harness/harness.ts";
 import { JOURNAL } from "./journal/index.ts";
 import { transfers } from "./load/transfers.ts";
+import { members } from "./members/index.ts";
 import { flood } from "./messages/flood.ts";
 import { overload } from "./messages/overload.ts";
 import { trust } from "./messages/trust.ts";
@@ -80,6 +81,7 @@ export const BENCHES: readonly Bench[] = [
   freeze,
   ...JOURNAL,
   eventBacklog,
+  members,
   arrival,
   idle,
   timerHeartbeats,

@@ -10,6 +10,6 @@ bench working-day.tells working-day.tells-ahead waiting-events "$@" || status=1
 bench workload.heartbeats workload.heartbeats-stored workload.heartbeats-async timer-heartbeats \
   workload.counter workload.ping-pong-cross --without nact --without "bare loop" --without 'trust "off"' "$@" || status=1
 bench workload.ask-paced workload.delegate workload.tell-text "$@" || status=1
-bench journal.delay journal.size journal.memory event-backlog "$@" || status=1
+bench journal.delay journal.size journal.memory event-backlog members "$@" || status=1
 bench named.calls named.step named.awaited-call-1 named.awaited-call-64 "$@" || status=1
 exit $status
