@@ -2,8 +2,6 @@
 export class Semaphore {
   #free: number;
   readonly #waiting = new Set<() => void>();
-  /** Kept, because a new iterator would pass all the entries that were deleted before it. */
-  #queue: Iterator<() => void, undefined> | undefined;
 
   constructor(places: number) {
     this.#free = places;
@@ -32,14 +30,11 @@ export class Semaphore {
 
   /** Releases a permit. */
   leave(): void {
-    if (this.#waiting.size === 0) {
-      this.#queue = undefined;
-      this.#free++;
-      return;
+    const [next] = this.#waiting;
+    if (next === undefined) this.#free++;
+    else {
+      this.#waiting.delete(next);
+      next();
     }
-    this.#queue ??= this.#waiting.values();
-    const next = this.#queue.next().value as () => void;
-    this.#waiting.delete(next);
-    next();
   }
 }

@@ -9,7 +9,6 @@ import type { MemberTable } from "../../coordination/topology/member-table.ts";
 import { agentsOfCluster, clusterOf } from "../../coordination/topology/topology.ts";
 import { declaredRowsOf, type PlacedTree } from "../../coordination/topology/tree.ts";
 import { MAX_MEMBER_REF } from "../../coordination/topology/tree-refs.ts";
-import { Semaphore } from "../../platform/http/semaphore.ts";
 import { pauseOn } from "../../platform/promises.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { Population } from "../scaling/population.ts";
@@ -22,8 +21,6 @@ export const MAX_INIT_MS = 60_000;
 /** A request is repeated after this long, because its worker may have died, and then after twice as long, ms. */
 const FIRST_REPEAT_MS = 1_000;
 const LAST_REPEAT_MS = 16_000;
-/** Maximum requests that wait for the disk. More would only wait longer, and be repeated. */
-const MAX_STORING = 2_048;
 const POLL_MS = 20;
 
 /** The parts of the mesh that a change of the members uses. */
@@ -46,7 +43,6 @@ export class MemberChanges {
   readonly #places: FreePlaces;
   readonly #tree: PlacedTree;
   readonly #table: MemberTable;
-  readonly #storing = new Semaphore(MAX_STORING);
   #lastRef: number;
 
   constructor(ports: MemberChangesPorts, places: FreePlaces) {
@@ -142,13 +138,8 @@ export class MemberChanges {
   }
 
   async #store(row: number, request: Request): Promise<void> {
-    await this.#storing.enter();
-    try {
-      const { failure } = (await this.#request(row, request, Number.POSITIVE_INFINITY)) ?? {};
-      if (failure !== undefined) throw errorOf(failure);
-    } finally {
-      this.#storing.leave();
-    }
+    const { failure } = (await this.#request(row, request, Number.POSITIVE_INFINITY)) ?? {};
+    if (failure !== undefined) throw errorOf(failure);
   }
 
   /** Repeats a request until it is answered; undefined if that takes over `limitMs`. */

@@ -6,6 +6,7 @@ import type { MemberTable } from "../../coordination/topology/member-table.ts";
 import { clusterOf, leadOf, type Topology } from "../../coordination/topology/topology.ts";
 import type { PlacedTree } from "../../coordination/topology/tree.ts";
 import { pauseOn } from "../../platform/promises.ts";
+import { CallQueue } from "./call-queue.ts";
 import { FreePlaces, type LivePart } from "./free-places.ts";
 import { MemberChanges, type MemberChangesPorts } from "./member-changes.ts";
 import { checkRemovable, livePartOf, ownNameOf } from "./member-names.ts";
@@ -35,6 +36,7 @@ export class Membership {
   readonly #table: MemberTable;
   readonly #places: FreePlaces;
   readonly #changes: MemberChanges;
+  readonly #queue: CallQueue;
   /** By the last part of a name: its latest call. */
   readonly #calls = new Map<string, Promise<unknown>>();
   /** By cluster: the changes of its members that have begun. */
@@ -49,12 +51,13 @@ export class Membership {
     this.#tree = view.topology.tree as PlacedTree;
     this.#table = this.#tree.members as MemberTable;
     this.#places = new FreePlaces(view, ports.isAddressed);
+    this.#queue = new CallQueue(ports.later);
     this.#changes = new MemberChanges(ports, this.#places);
   }
 
   /** Whether a call has not ended. */
   get isBusy(): boolean {
-    return this.#calls.size > 0;
+    return this.#calls.size > 0 || this.#queue.hasWaiting;
   }
 
   /** See `Mesh.add`. */
@@ -62,6 +65,10 @@ export class Membership {
     this.#assertOpen("add");
     const own = ownNameOf(this.#tree, part, key);
     const args = this.#encode(given);
+    return this.#queue.run(() => this.#add(part, key, own, args));
+  }
+
+  #add(part: string, key: string, own: string, args: Uint8Array): Promise<Added> {
     const head = part.includes("/") ? part.slice(0, part.indexOf("/")) : undefined;
     const name = head === undefined ? own : `${head}/${own}`;
     return this.#inOrder(own, head, async () => {
@@ -132,6 +139,10 @@ export class Membership {
   /** See `Mesh.remove`. */
   remove(name: string): Promise<boolean> {
     this.#assertOpen("remove");
+    return this.#queue.run(() => this.#remove(name));
+  }
+
+  #remove(name: string): Promise<boolean> {
     const first = indexOfAddress(this.#topology, name);
     checkRemovable(this.#topology, name, first);
     // A numeric address means the member that is there now.

@@ -251,6 +251,25 @@ describe("calls that are not awaited", () => {
     expect(names()).toEqual(["site-oslo/hub", "site-oslo/sensor-A"]);
   });
 
+  test("stay in order behind thousands, whose slow starts overlap", async () => {
+    const { mesh, names } = await start({
+      site: { clusters: 3, agents: { sensor: { max: 1000 } } },
+    });
+    const startMs = mesh.nowMs;
+    const slow = Array.from({ length: 2000 }, (_, i) =>
+      mesh.add(`site-${1 + (i % 2)}/sensor`, `S${i}`, { initMs: 30_000 }),
+    );
+    const last = [
+      mesh.add("site-3/sensor", "A"),
+      mesh.remove("sensor-A"),
+      mesh.add("site-3/sensor", "A"),
+    ];
+    expect(await Promise.all(last)).toMatchObject([{ added: true }, true, { added: true }]);
+    expect(mesh.nowMs - startMs).toBeLessThan(30_000);
+    await Promise.all(slow);
+    expect(names()).toHaveLength(2001);
+  });
+
   test("wait for the place that a removal frees", async () => {
     const { mesh, names } = await start(ONE_PLACE);
     await mesh.add("site/sensor", "A");
