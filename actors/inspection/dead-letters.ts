@@ -9,6 +9,7 @@ import { DEAD_LETTER_REASONS, isExpendable } from "../../api/mesh/dead-letter-re
 import { attempt } from "../../coordination/primitives/values.ts";
 import { refWithTag } from "../../coordination/registry/child-ref.ts";
 import { isInTreePart, withTreeName } from "../../coordination/topology/address.ts";
+import { namesOfMember } from "../../coordination/topology/live-names.ts";
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
@@ -398,7 +399,8 @@ export class DeadLetterStore implements DeadLetters {
   isFor({ target }: DeadLetter, wanted: string): boolean {
     const { topology } = this.#host;
     const name = withTreeName(topology, wanted);
-    return isSelected(target, name) || isInTreePart(topology, target, name);
+    if (isSelected(target, name) || isInTreePart(topology, target, name)) return true;
+    return namesOfMember(topology.tree, target).includes(name);
   }
 
   get lastId(): number {

@@ -12,6 +12,7 @@ import {
 import { CapableAgents } from "../../coordination/registry/capable-agents.ts";
 import { expectedAgent, indexOfAddress } from "../../coordination/topology/address.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
+import { couldSelectMembers } from "../../coordination/topology/live-names.ts";
 import type { IndexRange } from "../../coordination/topology/placement.ts";
 import {
   clusterOf,
@@ -235,12 +236,15 @@ export class Selector {
     throw this.#noAgentError(selection, names, NOBODY);
   }
 
-  /** Throws InvalidOptionError if a selection or a capability is unknown. It works before the named agents are there. */
+  /** Throws InvalidOptionError if a selection or a capability is unknown. It works before the named agents or members are there. */
   checkSpelling(selection: Selection, names: readonly string[]): void {
     const kinds = this.#view.names?.outline.map(({ name }) => `${name}:`) ?? [];
     this.#bitsOf(names);
     for (const entry of entriesOf(selection) as (string | undefined)[])
-      if (!kinds.some((prefix) => String(entry).startsWith(prefix)))
+      if (
+        !kinds.some((prefix) => String(entry).startsWith(prefix)) &&
+        !couldSelectMembers(this.#view.topology.tree, String(entry))
+      )
         selectAgents(this.#view, this.#capabilities, entry);
   }
 

@@ -18,6 +18,7 @@ import {
 import {
   addressOf,
   clusterAddress,
+  indexOfAddress,
   isAtOrBelow,
   sectorAddress,
   withoutTreeName,
@@ -104,7 +105,7 @@ function namedScope(view: ThreadView, target: string): HealScope {
 export function scopeOf({ view, plan }: ThreadContext, given: string): HealScope {
   if (isName(view, given)) return namedScope(view, given);
   const { topology, placement } = view;
-  const target = given.toLowerCase();
+  const target = indexOfAddress(topology, given) < 0 ? given.toLowerCase() : given;
   const all = selectRange(topology, "orchestrator");
   const thread = threadOfWorker(target, plan.threads, given);
   if (thread !== undefined) {

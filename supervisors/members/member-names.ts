@@ -1,7 +1,9 @@
 /** Checks the names that `mesh.add` and `mesh.remove` are given. */
+
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { checkKey } from "../../api/mesh/key.ts";
 import { listAgents } from "../../coordination/topology/address.ts";
+import { couldBeMember } from "../../coordination/topology/live-names.ts";
 import { clusterOf, type Topology } from "../../coordination/topology/topology.ts";
 import { isLiveCluster, type PlacedTree, roleAt } from "../../coordination/topology/tree.ts";
 import type { LivePart } from "./free-places.ts";
@@ -73,15 +75,4 @@ export function checkRemovable(topology: Topology, name: string, row: number): v
 function isMemberPlace(topology: Topology, row: number): boolean {
   if (row < topology.agents) return roleAt(topology.tree, row)?.isLive === true;
   return isLiveCluster(topology.tree, clusterOf(topology, row));
-}
-
-function couldBeMember({ layout, clusterNamed }: PlacedTree, name: string): boolean {
-  const isOf =
-    (text: string) =>
-    (part: { readonly name: string; readonly isLive?: true }): boolean =>
-      part.isLive === true && text.startsWith(`${part.name}-`);
-  const [head, own, ...more] = name.split("/") as [string, string | undefined];
-  const hasRole = layout.some(({ roles }) => roles.some(isOf(own ?? head)));
-  if (own === undefined) return hasRole || layout.some(isOf(head));
-  return hasRole && more.length === 0 && (clusterNamed.has(head) || layout.some(isOf(head)));
 }

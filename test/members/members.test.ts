@@ -382,6 +382,10 @@ describe("the next owner of a place", () => {
     await expect(mesh.ask(ref, "ask")).rejects.toMatchObject({ code: "MESH_UNDELIVERABLE" });
     await mesh.settle();
     expect(letters()).toEqual([1, "durable", 3, "ask"].map((each) => ["site/sensor-A", each]));
+    await mesh.remove("sensor-A");
+    for (const target of ["site/sensor-A", "sensor-A", "sensor", "site", "site/sensor"])
+      expect(mesh.deadLetters.list({ target })).toHaveLength(4);
+    await mesh.add("site/sensor", "A");
     await mesh.crash();
     expect(letters()).toContainEqual(["removed-member", "durable"]);
     expect(await mesh.deadLetters.replayAll()).toMatchObject({ replayed: 0 });
@@ -562,6 +566,28 @@ describe("a release", () => {
     await mesh.advance(3_600_000);
     expect(await ask("site-rome/hub")).toEqual(["at T", "at T"]);
   });
+});
+
+test.each(["site-oslo", "site-oslo/sensor", "sensor-A"])(
+  "a schedule may select %s before it is added",
+  async (select) => {
+    const schedules = { hourly: { cron: "0 * * * *", select, payload: { to: "site-oslo/hub" } } };
+    const { mesh, ask } = await start(SITES, { schedules });
+    await mesh.advance(3_660_000);
+    expect(mesh.incidents()).toMatchObject([{ error: expect.stringContaining("hourly") }]);
+    await mesh.add("site", "oslo");
+    await mesh.add("site-oslo/sensor", "A");
+    await mesh.advance(3_600_000);
+    expect(await ask("site-oslo/hub")).toContain("at T");
+    await mesh.remove("site-oslo");
+    await mesh.redeploy();
+  },
+);
+
+test("heal takes a key with capital letters", async () => {
+  const { mesh } = await start(ONE_PLACE);
+  await mesh.add("site/sensor", "SN7");
+  await expect(mesh.heal("site/sensor-SN7")).resolves.toMatchObject({ target: "site/sensor-SN7" });
 });
 
 test.each([

@@ -1,6 +1,8 @@
 // Members on real threads and a real disk.
+
 import { execFileSync, spawnSync } from "node:child_process";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { commandLine } from "../support/embedded.ts";
 import { copyOfData } from "../support/fixtures.ts";
@@ -165,6 +167,16 @@ test.runIf(hasPrlimit)("an add that meets a full disk leaves nothing behind", as
   }
   await using mesh = await start(dataDir);
   expect(namesOf(mesh)).toEqual(["site-bern/hub", "site-oslo/hub"]);
+});
+
+test("an isolated member gets its arguments", async () => {
+  const module = fileURLToPath(new URL("../agents/arguments-agent.mjs", import.meta.url));
+  const agent = { module, isolation: "process", allowWithoutNamespaces: true, turnMs: 60_000 };
+  await using mesh = await start(undefined, {
+    tree: { site: { agents: { plugin: { max: 2, agent } } } },
+  });
+  await mesh.add("site/plugin", "A", new Map([["limit", 8]]));
+  expect(await call(mesh, "plugin-A", {})).toEqual(new Map([["limit", 8]]));
 });
 
 test("several nodes refuse max", async () => {

@@ -3,7 +3,7 @@
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { LogEntry, LogEntryLevel } from "../../../api/services/log-api.ts";
 import { isInTreePart, isTreeName } from "../../../coordination/topology/address.ts";
-import type { PlacedTree } from "../../../coordination/topology/tree.ts";
+import { namesOfMember } from "../../../coordination/topology/live-names.ts";
 import { systemClock } from "../../../platform/clock.ts";
 import { RECENT_LINES } from "../../../platform/logging/recent-log.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
@@ -92,21 +92,6 @@ function matcherOf({ topology }: Mesh, about: string): (line: string) => boolean
     throw usageError("logs", noAddress(about), "about");
   const pattern = patternOf(about);
   return (line) => pattern.test(line);
-}
-
-/**
- * The names that select a member or an agent of one: its own, and its cluster's, role's and group's. They are read from the text,
- * because the log outlasts a removed member. None for any other name.
- */
-function namesOfMember(tree: PlacedTree | undefined, name: string): string[] {
-  if (tree?.members === undefined) return [];
-  const [head, own = head] = name.split("/");
-  const groups = tree.layout.filter((group) => group.isLive && head.startsWith(`${group.name}-`));
-  const roles = (groups.length > 0 ? groups : tree.layout)
-    .flatMap((group) => group.roles)
-    .filter((role) => (role.isLive || groups.length > 0) && `${own}-`.startsWith(`${role.name}-`));
-  const parts = [...groups, ...roles].map((part) => part.name);
-  return parts.length === 0 ? [] : [head, own, ...parts];
 }
 
 function noAddress(about: string): string {

@@ -85,8 +85,8 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
   const program = new IsolatedProcess(module, options.options, limits);
   const begin = (ctx: ActorContext, step: Step, signal?: AbortSignal): Promise<Done> =>
     new Promise((resolve, reject) => {
-      const { self, address, name, impedanceClass } = ctx;
-      const who = { self, address, name, impedanceClass, seed: ctx.random.next() * 2 ** 32 };
+      const { self, address, name, args, impedanceClass } = ctx;
+      const who = { self, address, name, args, impedanceClass, seed: ctx.random.next() * 2 ** 32 };
       const asks = new Map<number, AbortController>();
       // A `tell` that throws here has already returned in the process. The turn fails when its code ends, and sends
       // nothing until then, as if the error had been thrown there.

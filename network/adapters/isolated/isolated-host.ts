@@ -253,6 +253,7 @@ function contextOf(order: TurnOrder): ActorContext {
     self: who.self,
     address: who.address,
     name: who.name,
+    args: who.args,
     impedanceClass: who.impedanceClass,
     envelope: "envelope" in order ? order.envelope : undefined,
     signal: openTurns.get(number)?.signal,

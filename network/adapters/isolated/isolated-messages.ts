@@ -50,6 +50,7 @@ export interface Who {
   readonly self: number;
   readonly address: string;
   readonly name: string;
+  readonly args: unknown;
   readonly impedanceClass: string;
   /** Seeds `ctx.random` for this turn. */
   readonly seed: number;
