@@ -10,6 +10,8 @@ import { logFailure } from "../../platform/log-failure.ts";
 import { pauseOn } from "../../platform/promises.ts";
 import type { Freezer } from "../../storage/freeze/freezer.ts";
 import type { ConflictFacade } from "../../supervisors/conflicts/conflict-facade.ts";
+import { PlaceKeys } from "../../trust/authority/place-keys.ts";
+import { TrustMemory } from "../../trust/lanes/trust-plan.ts";
 import type { MainOperations } from "./main-operations.ts";
 import type { MainServicesPorts } from "./main-ports.ts";
 
@@ -30,15 +32,18 @@ export interface PlaceKeepers {
   readonly isRunning: boolean;
 }
 
+type Outside = Pick<MainServicesPorts, "log" | "clock" | "later" | "dataDir">;
+
 /**
  * Makes sure that nothing which main keeps for an agent passes to the next owner of its place. What is only in memory is dropped
  * by the listeners of `PlaceDepartures`.
  */
 export class VacatedPlaces {
   readonly #services: PlaceKeepers;
-  readonly #outside: Pick<MainServicesPorts, "log" | "clock" | "later">;
+  readonly #outside: Outside;
+  #placeKeys: PlaceKeys | undefined;
 
-  constructor(services: PlaceKeepers, outside: Pick<MainServicesPorts, "log" | "clock" | "later">) {
+  constructor(services: PlaceKeepers, outside: Outside) {
     this.#services = services;
     this.#outside = outside;
   }
@@ -58,6 +63,7 @@ export class VacatedPlaces {
       thread.departures.note(row, nowMs);
       incidents.noteLeft(addressOf(thread.view.topology, row));
     }
+    const rekeying = this.#keys?.forget(rows);
     const thawing = this.#thaw(rows);
     const routes = route.forget(rows);
     const wasMissing = operations.agenda.catchUp.forget(rows);
@@ -69,7 +75,7 @@ export class VacatedPlaces {
         .catch(logFailure(log, "warn", "could not resolve the conflict of a removed agent")),
     );
     const isStored = wasMissing || routes.length > holding.length;
-    await Promise.all([...thawing, ...resolving, isStored && this.#written()]);
+    await Promise.all([rekeying, ...thawing, ...resolving, isStored && this.#written()]);
   }
 
   /** Waits for a disk that fails, because the removal cannot be undone and the place must not be reused before. */
@@ -97,8 +103,23 @@ export class VacatedPlaces {
       });
   }
 
-  /** Whether an operation that has begun still addresses this row, or may report on it. Such a row must not be reused. */
+  /** Undefined without stored keys, and so without tokens and revocations. */
+  get #keys(): PlaceKeys | undefined {
+    if (this.#placeKeys !== undefined) return this.#placeKeys;
+    const { plan, view } = this.#services.thread;
+    const { dataDir, log, clock } = this.#outside;
+    if (plan.trust === undefined || plan.trust.isRootEphemeral || dataDir === undefined)
+      return undefined;
+    const memory = new TrustMemory(plan.trust.memory, plan.threads, view.topology.rows);
+    this.#placeKeys = new PlaceKeys({ view, memory, dataDir, log, clock });
+    return this.#placeKeys;
+  }
+
+  /**
+   * Whether an operation that has begun, or a token or revocation that has yet to end, still addresses this row. Call it just before
+   * a vacant row is filled, and leave the row vacant if so.
+   */
   isAddressed(row: number): boolean {
-    return this.#services.gathers.addressed.has(row);
+    return this.#services.gathers.addressed.has(row) || this.#keys?.prepare(row) === false;
   }
 }

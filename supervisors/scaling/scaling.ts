@@ -38,6 +38,9 @@ import type { Population } from "./population.ts";
 /** Limits on the lists in a result or status, and the number of example agents. */
 const MAX_LISTED = 1_000;
 const MAX_OUTSIDERS = 100;
+/** How long `add` waits for the new keys of vacant slots, ms. */
+const MAX_KEYS_WAIT_MS = 10_000;
+const KEYS_POLL_MS = 50;
 const EXAMPLES = 10;
 /** Largest share of new agents that can be held back in a successful scale-up. */
 const MAX_HELD_BACK = 0.05;
@@ -56,7 +59,7 @@ const PHASES = {
 export interface ScalingPorts {
   readonly thread: ThreadContext;
   readonly population: Population;
-  /** Whether an open operation addresses this slot, so that it must stay vacant. */
+  /** Whether an open operation or a revocation addresses this slot, so that it must stay vacant. */
   readonly isAddressed: (agent: number) => boolean;
   readonly requests: ControlSender;
   readonly later: Scheduler;
@@ -165,6 +168,8 @@ export class Scaling implements Scale {
     const { population } = this.#ports;
     const growth = readGrowth(options);
     const { chosen, within } = options;
+    for (let ms = 0; ms < MAX_KEYS_WAIT_MS && this.#awaitsKeys(); ms += KEYS_POLL_MS)
+      await this.#wait(KEYS_POLL_MS);
     const plan = chosen === undefined ? this.joiners(count, within) : this.#byCluster(chosen);
     const agents = plan.flatMap((cluster) => cluster.agents);
     const planned = this.#begin(count, plan, options);
@@ -174,6 +179,15 @@ export class Scaling implements Scale {
       await this.#sendCommand("join", agents, tell);
       return this.#admit("add", agents, growth, tell, planned);
     });
+  }
+
+  /** Whether a vacant slot is about to get new keys, because those of its last agent were revoked. */
+  #awaitsKeys(): boolean {
+    const { thread, population, isAddressed } = this.#ports;
+    const { routes, topology } = thread.view;
+    for (let agent = 0; agent < topology.agents; agent++)
+      if (routes.isRevoked(agent) && population.isVacant(agent) && isAddressed(agent)) return true;
+    return false;
   }
 
   #byCluster(agents: readonly number[]): readonly ClusterPlaces[] {

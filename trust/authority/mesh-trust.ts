@@ -35,6 +35,7 @@ import {
   SessionIssuer,
   type SessionSigner,
 } from "./session-issuer.ts";
+import { restoreTokenFloor } from "./token-floor.ts";
 import { TokenIssuer } from "./token-issuer.ts";
 
 /** How often main polls the evidence tap while it waits for a message, ms. */
@@ -130,7 +131,9 @@ export class MeshTrust {
       topology,
       () => this.#granting(),
       new TokenChecks(this.plan, this.#memory),
+      this.#memory,
     );
+    if (this.#kept) restoreTokenFloor(dataDir as string, topology, this.#memory, nowMs);
     this.#sessionIssuer = new SessionIssuer(this.#memory, conductor);
     this.#revoked = new RevokedRows(this.#memory, topology.agents, topology.agentsPerSector);
     const currentConductor = (): SessionSigner => this.#sessionIssuer.conductor;

@@ -5,7 +5,7 @@ import { TOKEN_LIFETIME_MS } from "../../api/services/trust-types.ts";
 import { addressOf, agentsInScope, indexOfAddress } from "../../coordination/topology/address.ts";
 import type { IndexRange } from "../../coordination/topology/placement.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
-import { fromUserRef } from "../../coordination/topology/tree-refs.ts";
+import { fromUserRef, isHandle, rowOfHandle } from "../../coordination/topology/tree-refs.ts";
 import { MAX_TOKEN_LINKS } from "../crypto/capability-token.ts";
 import type { Signer } from "../crypto/signatures.ts";
 import {
@@ -17,7 +17,8 @@ import {
 } from "../crypto/token-chain.ts";
 import { certificateOf } from "../keys/identity-file.ts";
 import type { KeyStore } from "../keys/key-store.ts";
-import type { TokenChecks } from "../lanes/token-checks.ts";
+import { HOLDER_REMOVED, type TokenChecks } from "../lanes/token-checks.ts";
+import type { TrustMemory } from "../lanes/trust-plan.ts";
 
 const DEFAULT_TTL_MS = 5 * 60_000;
 
@@ -35,9 +36,10 @@ export class TokenIssuer {
   readonly #topology: Topology;
   readonly #store: () => KeyStore;
   readonly #checks: TokenChecks;
-  #lastSerial = 0;
+  readonly #memory: TrustMemory;
 
-  constructor(topology: Topology, store: () => KeyStore, checks: TokenChecks) {
+  constructor(topology: Topology, store: () => KeyStore, checks: TokenChecks, memory: TrustMemory) {
+    this.#memory = memory;
     this.#topology = topology;
     this.#store = store;
     this.#checks = checks;
@@ -69,6 +71,7 @@ export class TokenIssuer {
     if (held === undefined) throw tokenError("expected a token, got other bytes");
     if (!isOnThread(holder) || held.holderRow !== holder)
       throw tokenError("expected one that this agent holds, got another agent's");
+    if (this.#memory.isBeforeOwner(holder, held.serial)) throw tokenError(HOLDER_REMOVED);
     const store = this.#store();
     const { publicKey } = certificateOf(store.identities.agents[holder]);
     const isOurs = Buffer.compare(publicKey, held.holderKey) === 0;
@@ -152,8 +155,9 @@ export class TokenIssuer {
     { to, capabilities }: TokenRequest,
     nowMs: number,
   ): Omit<TokenGrant, "from" | "to" | "notBeforeMs" | "notAfterMs"> {
-    const row =
+    const target =
       typeof to === "string" ? indexOfAddress(this.#topology, to) : fromUserRef(this.#topology, to);
+    const row = isHandle(target) ? rowOfHandle(this.#topology, target) : target;
     if (!Number.isInteger(row) || row < 0 || row >= this.#topology.agents)
       throw new InvalidOptionError("to", to, "an agent of the mesh that has an identity");
     if (!isNames(capabilities))
@@ -162,9 +166,10 @@ export class TokenIssuer {
     if (store.stateOf(row, nowMs).state === "revoked")
       throw tokenError(`the keys of ${addressOf(this.#topology, row)} are revoked`);
     const { publicKey } = certificateOf(store.identities.agents[row]);
-    this.#lastSerial = Math.max(this.#lastSerial + 1, Math.floor(nowMs));
+    const serial = Math.max(this.#memory.lastTokenSerial + 1, Math.floor(nowMs));
+    this.#memory.lastTokenSerial = serial;
     const { meshId } = store.identities;
-    return { meshId, serial: this.#lastSerial, holderKey: publicKey, holderRow: row, capabilities };
+    return { meshId, serial, holderKey: publicKey, holderRow: row, capabilities };
   }
 
   #audienceOf(audience: string): IndexRange {

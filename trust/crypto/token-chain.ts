@@ -60,6 +60,10 @@ export interface TokenPolicy extends ChainPolicy {
 export interface TrustedToken extends Omit<TokenGrant, "meshId" | "serial"> {
   /** Rows of all its holders, in delegation order. */
   readonly holders: readonly number[];
+  /** The serial of each holder's link. */
+  readonly serials: readonly number[];
+  /** Whether a row's agent came after the grant, and so is not of the audience. Default: none did. */
+  readonly isNewcomer?: (row: number) => boolean;
   /** Rows of the root or sector that granted it. */
   readonly issuer: { readonly kind: "root" | "sector"; readonly from: number; readonly to: number };
 }
@@ -83,6 +87,7 @@ export function useFault(token: TrustedToken, use: TokenUse): TokenUseFault | un
   if (use.nowMs >= token.notAfterMs) return "expired";
   if (use.sender !== token.holderRow) return "holder";
   if (use.target < token.from || use.target >= token.to) return "audience";
+  if (token.isNewcomer?.(use.target)) return "audience";
   return use.needs.every((name) => token.capabilities.includes(name)) ? undefined : "capability";
 }
 
@@ -233,9 +238,21 @@ function verified(links: readonly TokenLink[], granter: Certificate): TrustedTok
   const { capabilities, holderRow, holderKey, from, to, notBeforeMs, notAfterMs } =
     links[links.length - 1];
   const holders = links.map((link) => link.holderRow);
+  const serials = links.map((link) => link.serial);
   const kind = granter.kind === "root" ? "root" : "sector";
   const issuer = { kind, from: granter.from, to: granter.to } as const;
-  return { capabilities, holderRow, holderKey, from, to, notBeforeMs, notAfterMs, holders, issuer };
+  return {
+    capabilities,
+    holderRow,
+    holderKey,
+    from,
+    to,
+    notBeforeMs,
+    notAfterMs,
+    holders,
+    serials,
+    issuer,
+  };
 }
 
 /** Parses a token's last link without verifying it; undefined if the token is malformed. */

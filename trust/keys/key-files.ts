@@ -23,6 +23,8 @@ export interface KeyPaths {
   readonly revokedLock: string;
   /** Held while the `orders` file is updated. */
   readonly ordersLock: string;
+  /** See `token-floor.ts`. */
+  readonly tokenFloor: string;
 }
 
 /** The environment variables that supply the sealing secret. */
@@ -42,6 +44,7 @@ export function keyPaths(dataDir: string): KeyPaths {
     revokedLock: named("revoked.lock"),
     orders: named("orders"),
     ordersLock: named("orders.lock"),
+    tokenFloor: named("token-floor"),
   };
 }
 

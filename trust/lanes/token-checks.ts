@@ -15,6 +15,8 @@ const MAX_BUDGETS = 1_024;
 export type TokenRefusal = string;
 /** The reason given, without verifying, when the sender's recent tokens were forged. */
 const TOO_MANY_REFUSED = "too many forged tokens";
+/** The reason given when one of a token's holders has left the mesh. */
+export const HOLDER_REMOVED = "its holder was removed";
 /**
  * The rejection reasons that indicate forgery. An honest sender can meet the other reasons any number of times, and
  * they are detected before any signature is verified.
@@ -72,7 +74,7 @@ export class TokenChecks {
     }
     const name = createHash("sha256").update(token).digest("base64");
     const known = this.#known.get(name);
-    if (known !== undefined) return known;
+    if (known !== undefined) return this.#unlessRemoved(known);
     const budget = this.#budgetOf(sender);
     if (budget.state(nowMs) !== "open") return TOO_MANY_REFUSED;
     const found = this.verify(token, dateMs);
@@ -87,7 +89,17 @@ export class TokenChecks {
 
   /** Verifies a token without the cache. Returns what it grants now, or why it is invalid. */
   verify(token: Uint8Array, nowMs: number): TrustedToken | TokenRefusal {
-    return checkToken(token, { ...this.#policy, nowMs });
+    const found = checkToken(token, { ...this.#policy, nowMs });
+    if (typeof found === "string") return found;
+    const isNewcomer = (row: number): boolean => this.#memory.isBeforeOwner(row, found.serials[0]);
+    return this.#unlessRemoved({ ...found, isNewcomer });
+  }
+
+  /** Checked at each use, so that a change of the members does not empty the cache. */
+  #unlessRemoved(token: TrustedToken): TrustedToken | TokenRefusal {
+    const { holders, serials } = token;
+    const hasLeft = holders.some((row, link) => this.#memory.isBeforeOwner(row, serials[link]));
+    return hasLeft ? HOLDER_REMOVED : token;
   }
 
   #budgetOf(sender: number): VerificationBudget {

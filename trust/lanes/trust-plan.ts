@@ -42,10 +42,12 @@ export interface TrustPlan {
  *        ├ counts, 64 words a thread ┼ slots of sessions by thread ┼ a bit for each row: revoked ┼ ms for each row ┤
  *          signed verified refused…    32 of 344 bytes each
  *
+ *        ├ a token serial for each row, f64 ┼ the last token serial, f64 ┤
+ *
  * Each thread writes its own counters, except its accusation count, which its readers write. Main writes everything
  * else. A slot holds the session number, the conductor's certificate and the session's certificate. A row's ms value is
- * the time from which the row is trusted again. Certificates found here are not trusted: each reader verifies them
- * against the root in its plan.
+ * the time from which the row is trusted again. Tokens up to a row's serial were issued before its owner came.
+ * Certificates found here are not trusted: each reader verifies them against the root in its plan.
  */
 const TRUST_COUNT_WORDS = 64;
 /** The first counters of a thread, in order. */
@@ -65,6 +67,7 @@ export class TrustMemory {
   readonly #slots: Int32Array;
   readonly #revoked: Int32Array;
   readonly #trustedFromMs: Float64Array;
+  readonly #serials: Float64Array;
 
   constructor(memory: SharedArrayBuffer, threads: number, rows: number) {
     const slots = threads * TRUST_COUNT_WORDS * 4;
@@ -73,11 +76,12 @@ export class TrustMemory {
     const marks = slots + this.#slots.byteLength;
     this.#revoked = new Int32Array(memory, marks, markWords(rows));
     this.#trustedFromMs = new Float64Array(memory, marks + this.#revoked.byteLength, rows);
+    this.#serials = new Float64Array(memory, this.#trustedFromMs.byteOffset + 8 * rows, rows + 1);
   }
 
   static bytes(threads: number, rows: number): number {
     const slots = threads * (TRUST_COUNT_WORDS + SESSION_SLOTS * SLOT_WORDS) * 4;
-    return slots + (markWords(rows) + 2 * rows) * 4;
+    return slots + (markWords(rows) + 4 * rows + 2) * 4;
   }
 
   /** Changes whenever the revocations change. */
@@ -156,6 +160,25 @@ export class TrustMemory {
   /** Whether a row's message or grant from `atMs` is void: the row is revoked, or was after that time. */
   isVoid(row: number, atMs: number): boolean {
     return this.isRevoked(row) || atMs < this.#trustedFromMs[row];
+  }
+
+  /** Serials increase, and are at least the date of their token in ms. Main only. */
+  get lastTokenSerial(): number {
+    return this.#serials[this.#serials.length - 1];
+  }
+
+  set lastTokenSerial(serial: number) {
+    this.#serials[this.#serials.length - 1] = serial;
+  }
+
+  /** Ends the tokens up to {@link lastTokenSerial} for this row, because its owner changes. */
+  endTokens(row: number): void {
+    this.#serials[row] = this.lastTokenSerial;
+  }
+
+  /** Whether a token with this serial was issued before the row's owner changed. */
+  isBeforeOwner(row: number, serial: number): boolean {
+    return serial <= this.#serials[row];
   }
 
   #slotOf(thread: number, number: number): number {
