@@ -233,6 +233,8 @@ export interface CutClasses {
   readonly selections?: readonly string[];
   /** Share of each class that must be READY, if the caller set it. Default: the class's own quorum. */
   readonly quorum?: number;
+  /** In a tree with members: the highest ref that one had when the cascade began. Later members are not selected. */
+  readonly lastMember?: number;
 }
 
 /** What the orchestrator knows of one sector's part. */

@@ -1,11 +1,12 @@
 import type { LeftOut, SkipCounts, SkipReason } from "./operation-api.ts";
 
-/** The reasons for which an agent was not expected to act: an operator has set it aside, or it is too slow for T. */
+/** The reasons for which an agent was not expected to act: an operator has set it aside or removed it, or it is too slow for T. */
 const EXCUSED: readonly string[] = [
   "avoided",
   "frozen",
   "revoked",
   "scaling",
+  "removed",
   "insufficient_lead_time",
   "person",
   "overrun",

@@ -28,6 +28,7 @@ export interface ActingSummary extends ErrorSummary {
  * - `frozen`, `stopped`, `quarantined`: it is in that state.
  * - `offline`: the device or process behind it is known to be away.
  * - `scaling`: it is joining or leaving the mesh.
+ * - `removed`: it was removed from the mesh before it had acted, possibly after it got the message.
  * - `person`: priority-first has no phase for people; see `peopleTimeoutMs`.
  * - `expired`: the `ttlMs` or `timeoutMs` of the operation ended before its turn, or before T.
  * - `refused`: the operating mode keeps operations from its sector, or did not let its phase begin.
@@ -44,6 +45,7 @@ export type SkipReason =
   | "quarantined"
   | "offline"
   | "scaling"
+  | "removed"
   | "person"
   | "expired"
   | "refused"

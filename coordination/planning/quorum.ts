@@ -22,8 +22,8 @@ export interface QuorumCounts {
 /** The values of {@link QuorumOf}, the default first. */
 export const QUORUM_BASES = ["expected", "addressed", "selected"] as const;
 /**
- * The agents that a quorum is a share of. "selected": all of them. "expected": all but those that an operator has set aside, or that
- * are too slow for T. "addressed": those that got the message.
+ * The agents that a quorum is a share of. "selected": all of them. "expected": all but those that an operator has set aside or
+ * removed, or that are too slow for T. "addressed": those that got the message.
  */
 export type QuorumOf = (typeof QUORUM_BASES)[number];
 

@@ -12,7 +12,7 @@ import { addSkipCounts } from "../../api/mesh/skip-counts.ts";
 import type { QuorumDecision } from "../../coordination/planning/quorum.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
-import { conclude, type Ended } from "./ended.ts";
+import { conclude, type Ended, hasOnlyRemoved } from "./ended.ts";
 import type { Gather, SectorShare } from "./gather.ts";
 import { gatherOutcome, type OutcomeFacts } from "./gather-outcome.ts";
 import { countSkips, isRoutedAround, type Skip } from "./skips.ts";
@@ -79,7 +79,7 @@ function quorumOf(ended: readonly Ended[], counts: QuorumDecision): QuorumDecisi
   const counted = { readyCount, conflictCount, transitCount, confidence };
   for (const { gather, outcome, facts, nobody } of ended) {
     const { quorum } = outcome;
-    if (quorum.achieved) continue;
+    if (quorum.achieved || hasOnlyRemoved(outcome)) continue;
     const reason = `${classNameOf(gather, facts) ?? "before the restart"}: ${nobody?.message ?? quorum.reason}`;
     return { ...quorum, ...counted, reason };
   }

@@ -43,13 +43,20 @@ export function conclude<E extends readonly Ended[]>(
   return attempts;
 }
 
+/** Whether all agents of a phase were removed. It has then no quorum to miss. */
+export function hasOnlyRemoved({ skippedBy, selected }: Ended["outcome"]): boolean {
+  return skippedBy.removed === selected;
+}
+
 /** The event for an operation of which any attempt missed its quorum; undefined when all reached it. */
 export function missedQuorumOf(
   kind: OperationKind,
   attempts: readonly Ended[],
 ): MeshEvents["quorumMissed"] | undefined {
   const outcomes = attempts.map(({ outcome }) => outcome);
-  const [reason] = outcomes.flatMap(({ quorum }) => (quorum.achieved ? [] : [quorum.reason]));
+  const [reason] = outcomes
+    .filter((each) => !hasOnlyRemoved(each))
+    .flatMap(({ quorum }) => (quorum.achieved ? [] : [quorum.reason]));
   if (reason === undefined) return undefined;
   return {
     kind,

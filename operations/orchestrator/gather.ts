@@ -19,6 +19,7 @@ import {
   REPORT_TAKEN_F64,
   REPORT_TERM,
   ReportFlag,
+  ROW_READY_ERROR,
   rowFloats,
 } from "../../mailbox/operation-frame.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
@@ -208,6 +209,26 @@ export class SectorShare {
   leaveOut(bit: number): void {
     this.maps[ProgressMap.DONE * this.map.length + (bit >>> 5)] &= ~(1 << (bit & 31));
     this.late.push(bit);
+  }
+
+  /**
+   * Skips the agents that `isRemoved` and have not finished. A removal fails the turn that it interrupts, so a failure does not count
+   * as finished, and neither does READY without an act.
+   */
+  skipRemoved({ flags, arrivalMs }: GatherPlan, isRemoved: (agent: number) => boolean): void {
+    const { DONE, CONFLICT, FAILED, SKIPPED, ACTED } = ProgressMap;
+    const finished = (flags & OperationFlag.HOLD) === 0 ? DONE : ACTED;
+    const [stride, column] = [rowFloats(arrivalMs > 0), arrivalMs > 0 ? ROW_READY_ERROR : 0];
+    let place = -1;
+    for (const bit of this.bits()) {
+      place++;
+      if (this.has(finished, bit) && !this.has(FAILED, bit)) continue;
+      if (this.has(CONFLICT, bit) || !isRemoved(this.sector * this.agents + bit)) continue;
+      for (const map of [DONE, FAILED])
+        this.maps[map * this.map.length + (bit >>> 5)] &= ~(1 << (bit & 31));
+      this.note(SKIPPED, bit);
+      if (this.rows !== undefined) this.rows[place * stride + column] = Number.NaN;
+    }
   }
 
   /** Reads the progress directly from custody, for a sector that has not sent its final report. */
@@ -426,6 +447,14 @@ export class Gather {
       share.note(ProgressMap.SKIPPED, bit);
       this.counts.skipped++;
     }
+  }
+
+  /** At the end: skips the agents that were removed before they had finished, whatever their sectors have reported. */
+  skipRemoved(isRemoved: (agent: number) => boolean): void {
+    const holds = (this.plan.flags & OperationFlag.HOLD) !== 0;
+    if ((holds ? this.counts.acted : this.counts.ready) === this.addressed) return;
+    for (const share of this.shares.values())
+      this.#update(share, () => share.skipRemoved(this.plan, isRemoved));
   }
 
   /** Changes a share, and with it the totals. */

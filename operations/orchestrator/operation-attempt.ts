@@ -43,6 +43,8 @@ export interface Attempt extends Routed {
   readonly turn?: ClassTurn;
   /** `PlaceDepartures.count` when its agents were selected. Default: 0, for one that an earlier process began. */
   readonly departures?: number;
+  /** See `CutClasses.lastMember`. */
+  readonly lastMember?: number;
   /** For a retry: the identity of the first attempt. */
   readonly root?: { readonly operation: number; readonly messageId: string };
 }

@@ -108,8 +108,13 @@ export class Orchestrator {
   }
 
   async #cascadeByPriority(asked: Attempt, peopleMs: number | undefined): Promise<CascadeResult> {
-    const { registry, routes } = this.#ports.thread.view;
-    const whole = { ...asked, turn: { expiresMs: nowOf(this.#ports) + asked.plan.ttlMs } };
+    const { registry, routes, topology } = this.#ports.thread.view;
+    const members = defined({ lastMember: topology.tree?.members?.lastRef });
+    const whole = {
+      ...asked,
+      ...members,
+      turn: { expiresMs: nowOf(this.#ports) + asked.plan.ttlMs },
+    };
     const people = askPeople(whole, peopleMs, registry, this.#runner.run);
     const { ended, phases } = await runPhases(this.#ports, this.#runner.run, whole, routes.mode);
     const unphased = peopleOf(whole, registry);

@@ -104,7 +104,7 @@ function afterPhases(whole: Attempt, ended: readonly Ended[]): Pick<Attempt, "be
   return { before: sumEarlier(outcomes), dueMs: whole.dueMs ?? (arrivalMs || createdMs) };
 }
 
-function classesFrom(from: number, { plan, settings, turn }: Attempt): CutClasses {
+function classesFrom(from: number, { plan, settings, turn, lastMember }: Attempt): CutClasses {
   const { at, hold } = plan;
   const { timeoutMs, select = null, quorum } = settings;
   const { expiresMs = Number.POSITIVE_INFINITY } = turn ?? {};
@@ -116,7 +116,7 @@ function classesFrom(from: number, { plan, settings, turn }: Attempt): CutClasse
     timeoutMs,
     select: select === null ? null : String(select),
     ...(isList(select) && { selections: select }),
-    ...(quorum !== undefined && { quorum }),
+    ...defined({ quorum, lastMember }),
   };
 }
 
@@ -126,19 +126,22 @@ function classesFrom(from: number, { plan, settings, turn }: Attempt): CutClasse
  */
 export function wholeAfter(
   attempt: Attempt,
-  { at, hold, expiresMs, timeoutMs, quorum, select, selections }: CutClasses,
-  selector: Pick<Selector, "withCapabilities">,
+  { at, hold, expiresMs, timeoutMs, quorum, select, selections, lastMember }: CutClasses,
+  selector: Pick<Selector, "withCapabilities" | "amongMembers">,
 ): Attempt {
   const { plan, settings, kind, isWave, wasWave, dueMs } = attempt;
   const selected = selections ?? select ?? undefined;
   return {
     kind,
     isWave,
-    ...defined({ wasWave, dueMs }),
+    ...defined({ wasWave, dueMs, lastMember }),
     // Each phase gets its original time limit, not what was left of the running phase's.
     plan: { ...plan, at, hold, ttlMs: Number.POSITIVE_INFINITY },
     settings: { ...settings, select: selected, timeoutMs, quorum },
-    agents: selector.withCapabilities(selected, plan.requiresCapabilities),
+    agents:
+      lastMember === undefined
+        ? selector.withCapabilities(selected, plan.requiresCapabilities)
+        : selector.amongMembers(selected, plan.requiresCapabilities, lastMember),
     shut: new Int32Array(0),
     turn: { expiresMs: expiresMs ?? Number.POSITIVE_INFINITY },
   };

@@ -7,6 +7,7 @@ import { GateState, type OperationTimes } from "../../actors/thread/wave-gate.ts
 import { MeshError } from "../../api/actor/errors.ts";
 import type { CutGather } from "../../api/mesh/cut.ts";
 import { MARK_ACTED, markIn } from "../../coordination/registry/operation-mark.ts";
+import { isVacantPlace } from "../../coordination/registry/place-departures.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
@@ -407,6 +408,10 @@ export class ScatterGather {
     // After the gate has closed, so that no act begins that this does not know of.
     this.#noteActsAhead(gather);
     if (end === "timeout") this.unreported.complete(gather);
+    // A place stays vacant while an operation addresses it.
+    const mayLack = view.topology.tree?.members !== undefined || this.#thread.departures.count > 0;
+    if (mayLack && (end === "reported" || end === "timeout"))
+      gather.skipRemoved((agent) => isVacantPlace(view, agent));
     for (const watcher of this.#watchers) watcher.ended(gather, end);
     this.#relay()?.ended(gather, end);
     const { about } = entry.listener;

@@ -3,6 +3,7 @@ import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/acto
 import type { Log } from "../../api/actor/ports.ts";
 import type { AgentSelection, LeftOut } from "../../api/mesh/operation-api.ts";
 import { describeSkips } from "../../api/mesh/skip-counts.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 import { VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
 import {
   bitsOf,
@@ -22,6 +23,7 @@ import {
   type Topology,
 } from "../../coordination/topology/topology.ts";
 import { roleNamesOf, rowsOfPart } from "../../coordination/topology/tree.ts";
+import { memberRefIn, toUserRef } from "../../coordination/topology/tree-refs.ts";
 import { type DeviceLists, PlaceDevices } from "./place-devices.ts";
 import { countSkips, unroutable } from "./skips.ts";
 
@@ -298,6 +300,16 @@ export class Selector {
     const isCapable = this.#hasAll(names);
     const agents = this.#callable(this.#agentsOf(selection));
     return names.length === 0 ? agents : pickAgents(agents, isCapable);
+  }
+
+  /** Like {@link withCapabilities}, without the members whose refs are above `lastRef`. A name that is gone selects none. */
+  amongMembers(selection: Selection, names: readonly string[], lastRef: number): Int32Array {
+    const { topology } = this.#view;
+    const rows = entriesOf(selection).flatMap((entry) => [
+      ...(attempt(() => this.withCapabilities(entry as Selection, names)) ?? []),
+    ]);
+    const isEarlier = (row: number): boolean => memberRefIn(toUserRef(topology, row)) <= lastRef;
+    return Int32Array.from(new Set(rows.filter(isEarlier))).sort();
   }
 
   #hasAll(names: readonly string[]): (agent: number) => boolean {

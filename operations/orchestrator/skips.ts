@@ -4,6 +4,7 @@ import type { ThreadView } from "../../actors/thread/memory.ts";
 import type { AgentPlan, SkipCounts, SkipReason } from "../../api/mesh/operation-api.ts";
 import { popCount } from "../../coordination/primitives/bitmap.ts";
 import { isOver, QUARANTINED } from "../../coordination/registry/agent-state.ts";
+import { isVacantPlace } from "../../coordination/registry/place-departures.ts";
 import { ABSENT } from "../../coordination/registry/presence.ts";
 import { CIRCUIT_MARKS, FROZEN_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
 import {
@@ -22,7 +23,7 @@ export interface Skip {
   readonly availableMs?: number;
 }
 
-type View = Pick<ThreadView, "registry" | "routes" | "topology">;
+type View = Pick<ThreadView, "registry" | "routes" | "topology" | "placement">;
 
 /** When several marks apply, the first one names the reason. */
 const REASON_OF_MARKS: readonly (readonly [marks: number, reason: SkipReason])[] = [
@@ -41,7 +42,9 @@ export function isRoutedAround({ reason }: Skip): boolean {
 }
 
 /** Why an agent takes no turns in operations; undefined when it does. */
-export function endedReason({ registry }: View, agent: number): SkipReason | undefined {
+export function endedReason(view: View, agent: number): SkipReason | undefined {
+  if (isVacantPlace(view, agent)) return "removed";
+  const { registry } = view;
   const state = registry.state[agent];
   if (!isOver(state)) return registry.presence[agent] === ABSENT ? "offline" : undefined;
   return state === QUARANTINED ? "quarantined" : "stopped";
