@@ -1,3 +1,4 @@
+import type { ConflictRecord } from "../../coordination/conflicts/conflict-entry.ts";
 import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import {
   isGoneAddress,
@@ -5,9 +6,18 @@ import {
   type PlaceDepartures,
   type PlaceView,
 } from "../../coordination/registry/place-departures.ts";
+import { indexOfAddress } from "../../coordination/topology/address.ts";
+import { NO_MEMBER_REF } from "../../coordination/topology/member-record.ts";
+import { memberRefIn, toUserRef } from "../../coordination/topology/tree-refs.ts";
 
 /** Conflicts whose place among the departures is remembered. An older one counts as before all of them. */
 const MAX_CONFLICTS = 10_000;
+
+/** What identifies the agents of a stored conflict, besides their names. */
+export interface ConflictOrigin extends Pick<ConflictRecord, "conflictId"> {
+  /** The highest ref that `mesh.add` had given out; absent if none. A member with a higher ref came after the conflict. */
+  readonly lastMember?: number;
+}
 
 /** Tells whether the agents that a conflict names still exist. A conflict has only their addresses, which may have new owners. */
 export class ConflictParties {
@@ -21,10 +31,13 @@ export class ConflictParties {
     this.#departures = departures;
   }
 
-  /** Call when a conflict is reported. */
-  note(conflictId: string): void {
+  /** Call when a conflict is reported, and store the result in its record. */
+  note(conflictId: string): ConflictOrigin {
     const { count } = this.#departures;
     if (count > 0) setNewest(this.#counts, conflictId, count, MAX_CONFLICTS);
+    const { tree, refs } = this.#view.topology;
+    const lastMember = Math.max(tree?.members?.lastRef ?? 0, refs?.table.lastMember ?? 0);
+    return lastMember > NO_MEMBER_REF ? { conflictId, lastMember } : { conflictId };
   }
 
   /** Whether the sender of a message from `sentMs` of the mesh clock has left its row. */
@@ -33,8 +46,13 @@ export class ConflictParties {
   }
 
   /** Whether the agent that had this address at the time of a conflict has been removed. */
-  hasLeft(address: string, conflictId: string): boolean {
+  hasLeft(address: string, { conflictId, lastMember = NO_MEMBER_REF }: ConflictOrigin): boolean {
     const count = this.#counts.get(conflictId) ?? 0;
-    return this.#departures.hasNameLeftSince(address, count) || isGoneAddress(this.#view, address);
+    if (this.#departures.hasNameLeftSince(address, count) || isGoneAddress(this.#view, address))
+      return true;
+    // The departures of earlier processes are not known.
+    const { topology } = this.#view;
+    const row = indexOfAddress(topology, address);
+    return row >= 0 && memberRefIn(toUserRef(topology, row)) > lastMember;
   }
 }

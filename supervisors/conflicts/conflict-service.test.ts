@@ -54,7 +54,11 @@ async function serviceOver(memory: MemoryLog, strategy: () => Promise<Finding> =
     recorder,
     topology: createTopology({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 5 }),
     quarantine: new QuarantineStore({ ...ports, recorder, tell: () => ACCEPTED }),
-    parties: { note() {}, hasSenderLeft: () => false, hasLeft: () => false },
+    parties: {
+      note: (conflictId) => ({ conflictId }),
+      hasSenderLeft: () => false,
+      hasLeft: () => false,
+    },
     runStrategy: run,
     incidents,
     lines,

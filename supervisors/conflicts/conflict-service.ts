@@ -106,7 +106,6 @@ export class ConflictService implements Conflicts {
       // A strategy would mistake the truncated data for the whole, or repeat a call whose caller has the answer.
       ...((leftOut.length > 0 || isErasable) && { strategy: STRATEGIES.HUMAN_REVIEW }),
     };
-    this.#ports.parties.note(record.conflictId);
     const data = held !== undefined && "data" in held ? { data: held.data } : {};
     recorder.add({ entry: { kind: "conflict", record }, ...data }, (error) => {
       if (error === undefined) this.#onRecorded(record);
@@ -124,7 +123,7 @@ export class ConflictService implements Conflicts {
     const priority = conflictPriority(detail);
     const due = dueMs(priority, atMs);
     return {
-      conflictId: `conflict-${newId()}`,
+      ...parties.note(`conflict-${newId()}`),
       atMs,
       agent: item.name ?? addressOf(topology, agent),
       messageId,
@@ -162,7 +161,7 @@ export class ConflictService implements Conflicts {
 
   #onRecorded(record: ConflictRecord): void {
     this.#listeners.emit("recorded", record);
-    if (isDamaged(record) && !this.#ports.parties.hasLeft(record.source, record.conflictId))
+    if (isDamaged(record) && !this.#ports.parties.hasLeft(record.source, record))
       this.#ports.holds.hold(record.source, record.conflictId);
     this.#queue.push(record);
     this.resumePending();
@@ -214,7 +213,7 @@ export class ConflictService implements Conflicts {
           );
         else if (
           kindOf(topology, index) === "agent" &&
-          !this.#ports.parties.hasLeft(record.source, record.conflictId)
+          !this.#ports.parties.hasLeft(record.source, record)
         )
           holds.hold(record.source, record.conflictId);
       }

@@ -15,7 +15,7 @@ import {
   whyUnwritable,
   writeValue,
 } from "../../coordination/conflicts/written-value.ts";
-import type { ConflictParties } from "./conflict-parties.ts";
+import type { ConflictOrigin, ConflictParties } from "./conflict-parties.ts";
 import type { InboxPorts } from "./human-inbox.ts";
 import { type EraseQuarantined, quarantineEraser } from "./quarantine-eraser.ts";
 import { ORDERED_PRIORITY } from "./strategies/conflict-resolver.ts";
@@ -53,7 +53,10 @@ interface Content {
   readonly salt?: string;
 }
 
-type Found = Omit<QuarantinedData, "value"> & { readonly content: Content };
+type Found = Omit<QuarantinedData, "value"> & {
+  readonly content: Content;
+  readonly origin: ConflictOrigin;
+};
 
 /** Holds conflicting data back from the mesh. Bounded; the data of resolved conflicts is evicted to make room. */
 export class QuarantineStore implements Quarantine {
@@ -128,7 +131,7 @@ export class QuarantineStore implements Quarantine {
   async show(conflictId: string): Promise<QuarantinedData | undefined> {
     const found = await this.#find(conflictId);
     if (found === undefined) return undefined;
-    const { content, ...facts } = found;
+    const { content, origin: _, ...facts } = found;
     return { ...facts, value: content.value, ...(content.detail && { detail: content.detail }) };
   }
 
@@ -140,7 +143,7 @@ export class QuarantineStore implements Quarantine {
       const { value, isMessage } = found.content;
       const { to = isMessage ? "agent" : "caller", by = "operator" } = options;
       if (to === "agent") {
-        const hasLeft = this.#ports.parties?.hasLeft(found.agent, conflictId) === true;
+        const hasLeft = this.#ports.parties?.hasLeft(found.agent, found.origin) === true;
         const status = hasLeft
           ? "removed"
           : await this.#ports.tell(found.agent, value, ORDERED_PRIORITY);
@@ -196,9 +199,10 @@ export class QuarantineStore implements Quarantine {
     const held = await this.#ports.log.heldOf(conflictId);
     const conflict = held && (await this.#ports.log.get(conflictId));
     if (held === undefined || conflict === undefined) return undefined;
-    const { agent, messageId } = conflict.record;
+    const { record: origin } = conflict;
+    const { agent, messageId } = origin;
     const content = readValue(held.data) as Content;
-    return { conflictId, atMs: held.atMs, bytes: held.bytes, agent, messageId, content };
+    return { conflictId, atMs: held.atMs, bytes: held.bytes, agent, messageId, content, origin };
   }
 
   /** Writes the note before deleting the data, so that a crash never leaves data missing without a note. */

@@ -232,6 +232,29 @@ describe.each(Object.entries(MEMBERS))("%s", (_, way) => {
     expect(addresses).toContain(way.first);
   });
 
+  test("a conflict of the last owner reaches no member after a restart", async () => {
+    const { mesh, replace, events } = await placeOf(way);
+    for (const address of [way.first, way.other]) await mesh.ask(address, "damaged");
+    await mesh.advance(5000);
+    const idOf = async (agent) => (await mesh.conflicts.list({ agent }))[0].record.conflictId;
+    const [gone, stayed] = [await idOf(way.first), await idOf(way.other)];
+    await replace();
+    await mesh.crash();
+    expect(await mesh.quarantine.release(gone)).toMatchObject({ delivery: "refused" });
+    expect(await mesh.conflicts.resolve(gone, { method: "HOLD_AND_REREQUEST" })).toMatchObject({
+      outcome: `${way.first} was removed`,
+    });
+    expect(await mesh.conflicts.total({ agent: way.next })).toBe(way.next === way.first ? 1 : 0);
+    expect(new Set(events())).toEqual(new Set(["init"]));
+    expect(await mesh.quarantine.release(stayed)).toMatchObject({ delivery: "accepted" });
+
+    await mesh.ask(way.next, "damaged");
+    await mesh.advance(5000);
+    await mesh.crash();
+    const own = await idOf(way.next);
+    expect(await mesh.quarantine.release(own)).toMatchObject({ delivery: "accepted" });
+  });
+
   test("inherits nothing from a removal that a crash has interrupted", async () => {
     for (const isStored of [false, true]) {
       const { mesh, events } = await placeOf(way);

@@ -105,7 +105,7 @@ export async function runStrategy(
   priority: Priority = 1,
 ): Promise<Finding> {
   const hasLeft = (address: string | undefined): boolean =>
-    address !== undefined && ports.parties.hasLeft(address, record.conflictId);
+    address !== undefined && ports.parties.hasLeft(address, record);
   const indexOf = (address: string | undefined): number =>
     address === undefined || hasLeft(address) ? -1 : indexOfAddress(ports.view.topology, address);
   const steps: ResolutionStep[] = [];
