@@ -1,14 +1,14 @@
-import type { SavedState } from "../../actors/thread/control-requests.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import { isUsersFile } from "../config/agent-modules.ts";
 import { ModuleCopies } from "./module-copies.ts";
+import { RollbackStates } from "./rollback-states.ts";
 
 /** The active version of each module, which new workers load even if the module's file has changed. */
 export class ModuleVersions {
   /** By module: the URL of the active version. It is the module's own URL until its file changes. */
   readonly sources: string[];
   /** By thread: agent states that override those left by the thread's predecessor. */
-  readonly states: Map<number, readonly SavedState[]> = new Map();
+  readonly states: RollbackStates = new RollbackStates();
   readonly copies: ModuleCopies;
   readonly #modules: readonly string[];
   readonly #log: Log;

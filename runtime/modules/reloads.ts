@@ -1,7 +1,6 @@
 import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { MessagePort } from "node:worker_threads";
-import type { SavedState } from "../../actors/thread/control-requests.ts";
 import type { MeshPlan } from "../../actors/thread/memory.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
@@ -14,6 +13,7 @@ import type { ModuleVersions } from "./module-versions.ts";
 import { watchModules } from "./module-watch.ts";
 import { orderVersion, type VersionOrder, type VersionReply } from "./reload-channel.ts";
 import { tryVersion } from "./reload-preflight.ts";
+import { OwnedStates, presentOwners } from "./rollback-states.ts";
 import { type Failures, watchVersion } from "./version-watch.ts";
 
 /** A version that does not load within this time is refused, ms. */
@@ -175,7 +175,8 @@ export class Reloads {
   ): Promise<Omit<ReloadResult, "module">> {
     const { plan, failures, workers } = this.#ports;
     const { sources, states } = this.#versions;
-    const unreadable = new Map<number, readonly SavedState[]>();
+    const unreadable = new Map<number, OwnedStates>();
+    const isSameOwner = presentOwners(plan);
     const goBack = (): void => {
       // Only once: a successor may already have resumed from those states.
       if (sources[place] === old) return;
@@ -187,7 +188,12 @@ export class Reloads {
     sources[place] = next;
     const forward = (): VersionOrder => ({ step: "forward", module: place, url: next });
     const back = (thread: number): VersionOrder => {
-      return { step: "back", module: place, url: old, unreadable: unreadable.get(thread) ?? [] };
+      return {
+        step: "back",
+        module: place,
+        url: old,
+        unreadable: unreadable.get(thread)?.current ?? [],
+      };
     };
     let agents = 0;
     let refusal: string | undefined;
@@ -198,9 +204,10 @@ export class Reloads {
         isRefused ||= reply.isRefused === true;
       } else {
         agents += reply.agents;
-        unreadable.set(thread, reply.unreadable);
+        const owned = new OwnedStates(reply.unreadable, isSameOwner);
+        unreadable.set(thread, owned);
         // Another worker failed before this one answered.
-        if (sources[place] === old) states.set(thread, reply.unreadable);
+        if (sources[place] === old) states.set(thread, owned);
         watch.changed.add(thread);
       }
     });
