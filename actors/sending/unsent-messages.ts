@@ -140,10 +140,14 @@ export class UnsentMessages implements TimerTarget {
     entry.turn = header.kind === FrameKind.TELL ? turn : undefined;
     if (overflow === "dropped") entry.barred = code;
     const target = overflow === "dropped" ? undefined : header.target;
-    const isBehind = cell.hasStagedTells && this.#thread.plan.hasNodes === true;
+    const isBehind = cell.hasStagedTells;
     const release = (areDropped: boolean): void => {
-      // A plain tell gets its time only when it leaves, and a sector's move sorts by these times.
-      if (isBehind) entry.header.createdMs = this.#thread.refreshClock();
+      // A plain tell gets its number and time only when it leaves. The journal sorts by these numbers, and a sector's move by
+      // these times. An ask is never journaled, and its sender knows it by its number.
+      if (isBehind && entry.header.kind === FrameKind.TELL)
+        entry.header.sequence = ++this.#thread.sequence;
+      if (isBehind && this.#thread.plan.hasNodes === true)
+        entry.header.createdMs = this.#thread.refreshClock();
       this.#sendStaged(entry, cell, areDropped);
     };
     this.stageSend(cell, { target, release }, length);
