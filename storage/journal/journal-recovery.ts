@@ -5,6 +5,7 @@ import { epochCovering, resumedEpoch } from "../../actors/thread/epoch-ids.ts";
 import { StoreProgress } from "../../actors/thread/store-progress.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Cut, CutEvent, CutMessage } from "../../api/mesh/cut.ts";
+import { decodeMember, isRecordSubject } from "../../coordination/topology/member-record.ts";
 import {
   createTopology,
   isNamedRow,
@@ -140,6 +141,9 @@ function recover(
     else if (kind === EntryKind.STORED) progress.storeCommits = Number(textOf(memory, word));
     else if (kind === EntryKind.ACCEPT || kind === EntryKind.EVENT)
       noteSequence(Frame.sequence(doubles, word));
+    // A member's later messages must have higher numbers than this, or they would count as its predecessor's.
+    else if (kind === EntryKind.STATE && isRecordSubject(words[word + ENTRY_SUBJECT]))
+      noteSequence(decodeMember(keptOf(memory, word, kind) as Uint8Array).bornAfter);
     else if (kind === EntryKind.DONE) {
       const at = (word + ENTRY_DATA) >>> 1;
       for (let i = 0; i < words[word + ENTRY_SUBJECT]; i++) noteSequence(doubles[at + i * 2 + 1]);
