@@ -1,12 +1,6 @@
-// What happened while a program ran, in order. It is kept outside the mesh, so no crash loses any of it.
+// What happened while a program of fixed agents ran.
+import { EntryLog, type Stamp } from "./entry-log.ts";
 import type { Message, Program } from "./program.ts";
-
-/** `seq` is an entry's place in the history. A period lasts from one rest of the mesh to the next. */
-interface Stamp {
-  seq: number;
-  atMs: number;
-  period: number;
-}
 
 /**
  * A `key` identifies a message as its program means it. A redelivered turn sends the same keys again, except where
@@ -107,9 +101,8 @@ export type Entry =
   | (Stamp & { type: "loops" | "children"; agent: string; count: number })
   | (Stamp & { type: "rest"; isReached: boolean });
 
-export class History {
+export class History extends EntryLog<Entry> {
   readonly program: Program;
-  readonly entries: Entry[] = [];
   /** By stored agent: its changes when the program has ended. */
   readonly states = new Map<string, Change[]>();
   /** The turns whose change before an `await` is in a final state. */
@@ -120,48 +113,14 @@ export class History {
   readonly eventLetters = new Set<number>();
   /** The app waits for the mesh to come to rest. */
   isResting = false;
-  /** The time of the latest entry, or the end of a sleep if that is later. */
-  busyUntilMs = 0;
-  period = 0;
-  nowMs = (): number => 0;
-  onEntry = (): void => {};
-  readonly #byType = new Map<string, Entry[]>();
-  readonly #byKey = new Map<string, Entry[]>();
 
   constructor(program: Program) {
+    super();
     this.program = program;
-  }
-
-  note<Type extends Entry["type"]>(type: Type, fields: object): Entry & { type: Type } {
-    const stamp = { seq: this.entries.length, atMs: this.nowMs(), period: this.period };
-    const entry = { type, ...stamp, ...fields };
-    this.entries.push(entry);
-    append(this.#byType, type, entry);
-    if (entry.key !== undefined) append(this.#byKey, `${type} ${entry.key}`, entry);
-    this.busyUntilMs = Math.max(this.busyUntilMs, entry.atMs);
-    this.onEntry();
-    return entry;
-  }
-
-  /** The entries of one type; with `key`, only those of that message. */
-  all<Type extends Entry["type"]>(type: Type, key?: string): (Entry & { type: Type })[] {
-    return (key === undefined ? this.#byType.get(type) : this.#byKey.get(`${type} ${key}`)) ?? [];
   }
 
   /** Whether the turn's change is in its agent's final state. */
   stands({ agent, change }: Turn): boolean {
     return this.states.get(agent)?.includes(change) === true;
   }
-
-  /** The faults in the period of `entry`; with `kinds`, only those. */
-  faultsAround({ period }: Entry, kinds?: readonly string[]): Entry[] {
-    return this.all("fault").filter(
-      (fault) => fault.period === period && (kinds?.includes(fault.kind) ?? true),
-    );
-  }
-}
-
-function append<Key, Value>(lists: Map<Key, Value[]>, key: Key, value: Value): void {
-  if (!lists.has(key)) lists.set(key, []);
-  lists.get(key).push(value);
 }

@@ -3,12 +3,7 @@ import { Observations, optionsOf, SENSOR_PERIOD_MS } from "../../agents/program-
 import { History } from "./history.ts";
 import { isStored, type Message, type Program, roleOf } from "./program.ts";
 import type { Stage } from "./stage.ts";
-
-/** The mesh rests when nothing has happened for this long: over two checkpoints, or a slowed sender's delay, ms. */
-const QUIET_MS = 2500;
-const MAX_REST_MS = 120_000;
-/** The longest wait for the entries that precede a fault, ms. */
-const FAULT_WAIT_MS = 50;
+import { passEntries, passUntilQuiet } from "./waits.ts";
 
 export async function runProgram(
   program: Program,
@@ -38,28 +33,15 @@ export async function runProgram(
     else outcome.then(message.via === "ask" ? hearAnswer : hearReceipt, () => {});
   }
 
-  /** False if the mesh stays busy or broken. */
-  async function passUntilQuiet(): Promise<boolean> {
-    const endMs = history.nowMs() + MAX_REST_MS;
-    while (history.nowMs() < endMs) {
-      if (!stage.isWhole() || stage.hasWaitingEvents())
-        history.busyUntilMs = Math.max(history.busyUntilMs, history.nowMs());
-      const leftMs = history.busyUntilMs + QUIET_MS - history.nowMs();
-      if (leftMs <= 0) return true;
-      await stage.pass(Math.min(500, Math.ceil(leftMs)));
-    }
-    return false;
-  }
-
   async function rest(): Promise<void> {
     history.isResting = true;
-    let isReached = await passUntilQuiet();
+    let isReached = await passUntilQuiet(history, stage, stage.hasWaitingEvents);
     // A rollback or a reload may have ended the timer that unstashes.
     for (const agent of program.cast) stage.app().tell(agent, "unstash");
     for (const agent of program.pollers) stage.app().tell(agent, "count");
     const parents = program.cast.filter((agent) => roleOf(agent) === "parent");
     await stage.pass(100);
-    isReached &&= await passUntilQuiet();
+    isReached &&= await passUntilQuiet(history, stage, stage.hasWaitingEvents);
     for (const agent of parents) seen.sensors.set(agent, new Set());
     if (parents.length + program.pollers.length > 0) await stage.pass(2 * SENSOR_PERIOD_MS);
     for (const [agent, { size }] of seen.sensors) history.note("children", { agent, count: size });
@@ -91,9 +73,7 @@ export async function runProgram(
     else if (action.do === "pass") await stage.pass(action.ms);
     else if (action.do === "rest") await rest();
     else {
-      const dueAt = history.entries.length + action.afterEntries;
-      const isDue = () => history.entries.length >= dueAt;
-      if (!isDue()) await stage.pass(FAULT_WAIT_MS, isDue);
+      await passEntries(history, stage, action.afterEntries);
       await stage.inject(action.kind, action.agent);
     }
   }

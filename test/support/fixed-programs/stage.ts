@@ -30,13 +30,20 @@ export interface Stage {
   close(): Promise<void>;
 }
 
-/** The program's mesh. Its limits keep the many faults from causing quarantines, open breakers and poison. */
-export function settingsOf(program: Program, agent: object): TestSettings {
-  const { seed, clusters, workers, checkpointMs } = program;
+function fixedTree({ clusters }: Program): object {
   const roles = [...STORED_ROLES, ...PLAIN_ROLES, ...POLLER_ROLES, MORTAL_ROLE];
+  return { site: { clusters, agents: Object.fromEntries(roles.map((role) => [role, 1])) } };
+}
+
+/** The program's mesh. Its limits keep the many faults from causing quarantines, open breakers and poison. */
+export function settingsOf(
+  program: Program,
+  agent: object,
+  tree = fixedTree(program),
+): TestSettings {
+  const { seed, workers, checkpointMs } = program;
   return readTestOptions({
-    ...{ seed, workers, checkpointMs, agent, log: "silent" },
-    tree: { site: { clusters, agents: Object.fromEntries(roles.map((role) => [role, 1])) } },
+    ...{ seed, workers, checkpointMs, agent, tree, log: "silent" },
     supervision: { intensity: { maxRestarts: 1000 }, backoff: { maxMs: 100 } },
     maxDeliveries: 20,
     realWaitMs: 0,

@@ -9,9 +9,18 @@ import * as order from "./invariants/order.ts";
 import * as storedTurns from "./invariants/stored-turns.ts";
 import { lineOf, storyOf } from "./story.ts";
 
-const INVARIANTS: Invariant[] = [order, delivery, storedTurns, lifecycle, events].flatMap(
-  Object.values,
-);
+/** The invariants of one kind of program, and how its history is put into words. */
+export interface Checks<Log> {
+  invariants: Invariant<Log>[];
+  lineOf(history: Log, entry: never): string;
+  storyOf(history: Log, involved: never[]): string;
+}
+
+const OF_FIXED_AGENTS: Checks<History> = {
+  invariants: [order, delivery, storedTurns, lifecycle, events].flatMap(Object.values),
+  lineOf,
+  storyOf,
+};
 /** The failing seeds of one invariant that get a story, and those that are listed. */
 const MAX_STORIES = 2;
 const MAX_LISTED = 20;
@@ -19,17 +28,21 @@ const MAX_MS_PER_SEED = 5000;
 const MAX_FURTHER_SEEDS = 1000;
 
 /** `usualSeeds` is the number of seeds unless `SEEDS` is set. Fewer need not produce every situation. */
-export function testInvariants(usualSeeds: number, run: (seed: number) => Promise<History>): void {
+export function testInvariants<Log = History>(
+  usualSeeds: number,
+  run: (seed: number) => Promise<Log>,
+  { invariants, lineOf, storyOf }: Checks<Log> = OF_FIXED_AGENTS,
+): void {
   const count = Number(process.env.SEEDS ?? usualSeeds);
   const firstSeed = (Number(process.env.SEED ?? 1) - 1) * count + 1;
   /** By seed: the first violation. By situation: its count. */
-  const results = INVARIANTS.map((invariant) => ({ invariant, failures: new Map(), seen: {} }));
+  const results = invariants.map((invariant) => ({ invariant, failures: new Map(), seen: {} }));
   const errors: string[] = [];
   // Further seeds run while a situation is missing, so that no choice of `SEED` fails by bad luck.
   const maxCount = count < usualSeeds ? count : count + MAX_FURTHER_SEEDS;
   let ran = 0;
 
-  function check(history: History): void {
+  function check(history: Log): void {
     const { seed } = history.program;
     if (process.env.TRACE)
       console.log(history.entries.map((entry) => lineOf(history, entry)).join("\n"));
