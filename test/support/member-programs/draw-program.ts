@@ -30,14 +30,18 @@ export function drawMemberProgram(seed: number): MemberProgram {
     workers: chance.pick([1, 2, 2]),
     checkpointMs: chance.pick([10, 100, 1000, 1000]),
     hasSlowDisk: chance.happens(0.5),
-    hasSmallMailboxes: chance.happens(0.3),
-    max: { site: places(), sensor: places(), meter: places(), gauge: places() },
+    hasSmallMailboxes: chance.happens(0.4),
+    max: { site: chance.pick([1, 2]), sensor: places(), meter: places(), gauge: places() },
     actions,
   };
   /** The group and roles whose members come and go. */
   const kinds = chance.pick([["site", "sensor", "sensor"], ["sensor"], ["meter"], DEPOT_ROLES]);
   const anySite = () => (kinds.includes("site") ? `site-${chance.pick(KEYS)}` : "site-a");
-  const anyMember = (kind = chance.pick(kinds)) => `${kind}-${chance.pick(KEYS)}`;
+  const anyName = (kind) => `${kind}-${chance.pick(KEYS)}`;
+  /** By group or role: the name that has last taken a freed place. It is probably a member. */
+  const latest = Object.fromEntries(kinds.map((kind) => [kind, anyName(kind)]));
+  const anyMember = (kind = chance.pick(kinds)) =>
+    chance.happens(0.75) ? latest[kind] : anyName(kind);
   const agentOf = (member) => (member.startsWith("site") ? `${member}/hub` : member);
   const anyClerk = (): Target => ({ by: "name", name: chance.pick(CLERKS) });
 
@@ -112,7 +116,10 @@ export function drawMemberProgram(seed: number): MemberProgram {
   function replace(member: string): void {
     remove(member);
     if (chance.happens(0.3)) pass();
-    add(chance.happens(0.6) ? member : anyMember(member.split("-")[0]));
+    const [kind] = member.split("-");
+    const next = chance.happens(0.4) ? member : anyName(kind);
+    if (member === latest[kind]) latest[kind] = next;
+    add(next);
   }
 
   const fromApp = (given = {}) =>
@@ -144,10 +151,10 @@ export function drawMemberProgram(seed: number): MemberProgram {
       actions.push(watch(anyClerk(), targetOf(member)), watch(targetOf(member), targetOf()));
     },
     cascade(member) {
-      const select = chance.pick(["all", "clerk", "clerk", agentOf(member)]);
-      const aheadMs = chance.pick([undefined, 500, 500]);
-      const act = [send(bare({ to: targetOf(member), durable: false }))];
-      actions.push({ do: "cascade", select, inMs: chance.pick([100, 550]), aheadMs, act });
+      const select = chance.pick(["all", "all", "clerk", agentOf(member)]);
+      const aheadMs = chance.pick([undefined, 500]);
+      const act = times(2, () => send(bare({ to: targetOf(member), durable: false })));
+      actions.push({ do: "cascade", select, inMs: chance.pick([300, 550]), aheadMs, act });
       pass([0, 80, 80]);
     },
     letter(member) {
@@ -165,12 +172,22 @@ export function drawMemberProgram(seed: number): MemberProgram {
       actions.push({ do: "fault", kind: chance.pick(faults), agent, afterEntries });
     }
     if (kinds.includes("sensor")) add("site-a", { steps: [] });
-    for (const kind of new Set(kinds)) add(anyMember(kind));
+    if (kinds.includes("site")) add("site-b");
+    for (const kind of new Set(kinds)) add(latest[kind]);
+    // The same key, probably in another site.
+    if (kinds.includes("site"))
+      actions.push({
+        do: "add",
+        part: "site-b/sensor",
+        key: latest.sensor.at(-1),
+        init: drawInit(),
+      });
     pass([0, 100, 100]);
     for (let burst = 3 + chance.below(3); burst > 0; burst--) {
       const member = anyMember();
       for (let i = chance.below(3); i > 0; i--) fromApp();
-      chance.pick(Object.values(beforeHandover))(member);
+      for (let i = chance.pick([1, 1, 2]); i > 0; i--)
+        chance.pick(Object.values(beforeHandover))(member);
       pass();
       mayFail(0.15);
       chance.pick([replace, replace, replace, replace, remove, add])(member);
