@@ -110,6 +110,7 @@ export type {
   SharedRecord,
 } from "./api/mesh/node-api.ts";
 export type * from "./api/mesh/operation-api.ts";
+export type * from "./api/mesh/role-queries.ts";
 export type { CascadeSchedule } from "./api/mesh/schedule-api.ts";
 export type * from "./api/mesh/status-api.ts";
 export type * from "./api/mesh/supervision.ts";
@@ -218,6 +219,7 @@ export type * from "./api/services/restart-api.ts";
 export type * from "./api/services/roles-api.ts";
 export type * from "./api/services/scale-api.ts";
 export type * from "./api/services/store-api.ts";
+export type * from "./api/services/tap-api.ts";
 export type * from "./api/services/threat-api.ts";
 export type * from "./api/services/trace-api.ts";
 export type * from "./api/services/trust-api.ts";

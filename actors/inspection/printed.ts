@@ -4,6 +4,7 @@ import { isNamedRow } from "../../coordination/topology/topology.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
+import { AuthorizedMessage } from "../../mailbox/values/authorized-message.ts";
 import type { PayloadReader } from "../messaging/payload-reader.ts";
 import type { ThreadView } from "../thread/memory.ts";
 import { HEADER_VERB, KEYED_VERB } from "../thread/names.ts";
@@ -11,14 +12,20 @@ import { HEADER_VERB, KEYED_VERB } from "../thread/names.ts";
 /** Longest text of a state that is shown. */
 export const MAX_STATE_TEXT = 8192;
 
+const LIMITS = { depth: 3, maxArrayLength: 20, maxStringLength: 500 } as const;
+
 /** A state or a message as an operator sees it: at most `limit` characters, of which the last is `…` if it was cut. */
 export function printed(value: unknown, limit: number): string {
-  const text = inspect(value, {
-    depth: 3,
-    maxArrayLength: 20,
-    maxStringLength: 500,
-    breakLength: 100,
-  });
+  return cut(inspect(value, { ...LIMITS, breakLength: 100 }), limit);
+}
+
+/** {@link printed} without line breaks, apart from those of an error's stack. */
+export function printedLine(value: unknown, limit: number): string {
+  const options = { ...LIMITS, breakLength: Number.POSITIVE_INFINITY, compact: true };
+  return cut(inspect(value, options), limit).toWellFormed();
+}
+
+function cut(text: string, limit: number): string {
   return text.length <= limit ? text : `${text.slice(0, limit - 1)}…`;
 }
 
@@ -34,10 +41,22 @@ export function printedMessage(
     const at = (isOverflowed(entry) ? 0 : entry) + SLOT_FRAME;
     const message = payloadReader.decodeAt(words, bytes, at);
     const isNamed = isNamedRow(topology, Frame.target(words, at));
-    return printed(isNamed ? withoutSecrets(message) : message, limit);
+    return printed(shownMessage(message, isNamed), limit);
   } catch (error) {
     return `(cannot be read: ${errorText(error)})`.slice(0, limit);
   }
+}
+
+/** What an operator may see of a message: not its token. `isCall` says that it is for a named agent. */
+export function shownMessage(message: unknown, isCall: boolean): unknown {
+  const content = AuthorizedMessage.contentOf(message);
+  return isCall ? withoutSecrets(content) : content;
+}
+
+/** Whether a named agent's message calls an action of the runtime, whose arguments and answer are not shown. */
+export function isBuiltInCall(message: unknown): boolean {
+  const call = shownMessage(message, true);
+  return Array.isArray(call) && typeof call[1] === "string" && call[1].startsWith("\0");
 }
 
 /** A named call without its header, which has a client's session, and without the ids in a built-in action's arguments. */

@@ -102,6 +102,20 @@ export class ActorHost implements CellHost {
     options: TellOptions | undefined,
   ): Receipt {
     const index = resolve(this.thread, this.#targetOf(cell, target));
+    const tap = cell.extras?.tap;
+    tap?.beforeSend(cell);
+    const receipt = this.#tellTo(cell, target, index, message, options);
+    tap?.noteSend(cell, "tell", index, message, receipt);
+    return receipt;
+  }
+
+  #tellTo(
+    cell: AgentCell,
+    target: number | string,
+    index: number,
+    message: unknown,
+    options: TellOptions | undefined,
+  ): Receipt {
     if (!cell.defersTells) {
       if (cell.slot === 0 && this.#marksOutsideTurn(cell))
         return this.#tellMarked(cell, target, index, message, options);
@@ -211,7 +225,11 @@ export class ActorHost implements CellHost {
     const index = resolve(this.thread, this.#targetOf(cell, target));
     const tag = tagOf(this.thread.view.topology, target);
     const onOpen = (options as KeptAskOptions | undefined)?.onOpen;
-    return this.#askSender.open(cell.self, index, message, options, cell, tag, onOpen);
+    const tap = cell.extras?.tap;
+    tap?.beforeSend(cell);
+    const answer = this.#askSender.open(cell.self, index, message, options, cell, tag, onOpen);
+    tap?.noteSend(cell, "ask", index, message);
+    return answer;
   }
 
   tellSelf({ self }: AgentCell, message: unknown, key: number): Receipt {
@@ -257,7 +275,11 @@ export class ActorHost implements CellHost {
       outbox,
       roleFinder: lifecycle.roleFinder,
     };
-    return delegateFor(parts, cell, task, options);
+    const tap = cell.extras?.tap;
+    tap?.beforeSend(cell);
+    const result = delegateFor(parts, cell, task, options);
+    tap?.noteSend(cell, "delegate", undefined, task);
+    return result;
   }
 
   emit(cell: AgentCell, name: string, value: unknown): void {
@@ -268,6 +290,7 @@ export class ActorHost implements CellHost {
     const length = events.encode(cell, event, staged.eventBytes);
     if (cell.slot !== 0) {
       staged.addEvent(cell, length, this.#outbox.embargoOf(cell));
+      cell.extras?.tap?.noteSend(cell, "emit", name, value);
       return;
     }
     if (this.#marksOutsideTurn(cell)) {

@@ -82,6 +82,7 @@ export class CellStarter {
     const childName = parent >= 0 ? this.#stopper.childNameOf(agent) : undefined;
     if (childName !== undefined) cell.more.childName = childName;
     this.#cells.set(agent, cell);
+    this.#parts.taps.attach(cell);
     registry.generation[agent]++;
     registry.currentSinceMs[agent] = 0;
     registry.waitsOn[agent] = -1;

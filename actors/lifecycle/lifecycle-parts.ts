@@ -1,3 +1,4 @@
+import type { AgentCell } from "../cell/cell.ts";
 import type { Hooks } from "../hooks.ts";
 import type { Inbox } from "../messaging/inbox.ts";
 import type { PayloadReader } from "../messaging/payload-reader.ts";
@@ -33,4 +34,5 @@ export interface ActorLifecycleParts extends BehaviorSwapParts {
   readonly contextIntegrity: ContextIntegrity;
   readonly behaviorSwap: BehaviorSwap;
   readonly resourceSnapshots: ResourceSnapshots;
+  readonly taps: { attach(cell: AgentCell): void };
 }

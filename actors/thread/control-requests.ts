@@ -1,10 +1,12 @@
 /** The control requests that threads send each other, and their replies. */
 
 import type { ErrorDetails } from "../../api/actor/error-details.ts";
+import type { RoleMatch } from "../../api/mesh/role-queries.ts";
 import type { Children } from "../../api/mesh/supervision.ts";
 import type { BrowseQuery } from "../../api/named/browse.ts";
 import type { AccessRequest } from "../../api/named/kind-context.ts";
 import type { FailureClass } from "../../api/services/failure-api.ts";
+import type { TapEntry } from "../../api/services/tap-api.ts";
 import type { Sender } from "../../api/services/why-api.ts";
 import type { RemoteClockReading } from "../../coordination/clocks/remote-clocks.ts";
 import type { Member } from "../../coordination/topology/member-record.ts";
@@ -231,6 +233,48 @@ export interface MemberReply {
   readonly failure?: ErrorDetails;
 }
 
+/** Opens or reads a tap, or closes it. `agent` is a ref, or the name of a named agent. */
+export interface TapRequest {
+  readonly verb: "tap" | "untap";
+  readonly id: string;
+  readonly agent: number | string;
+}
+
+/** The reply to `tap`. */
+export interface TapReply {
+  /** The worker did not have this tap. */
+  readonly isNew: boolean;
+  readonly entries: readonly TapEntry[];
+}
+
+/** Tests the states of a role's agents in these sectors, from the row `from` on, for a short time. */
+export interface SearchRequest {
+  readonly verb: "search-states";
+  readonly role: string;
+  readonly sectors: IndexRange;
+  readonly from: number;
+  /** See `named/queries/conditions.ts`. */
+  readonly conditions: readonly {
+    readonly field: string;
+    readonly intervals: readonly (readonly [from: string, to: string])[];
+  }[];
+  /** Those of the conditions, and that of the order. */
+  readonly fields: readonly string[];
+}
+
+/** The reply to it. */
+export interface SearchReply {
+  readonly matches: readonly RoleMatch[];
+  /** Those of the request's fields that some state has. */
+  readonly present: readonly string[];
+  /** The fields of one state; undefined if the slice had none. */
+  readonly example?: readonly string[] | undefined;
+  /** The row at which the next slice begins. */
+  readonly next?: number;
+  /** Set if the role is unknown: those that exist. */
+  readonly roles?: readonly string[];
+}
+
 /** Registers or removes a death watch on the watched actor's thread. */
 export interface DeathWatchRequest {
   readonly verb: "watch" | "unwatch";
@@ -262,6 +306,8 @@ export type Request =
   | { readonly verb: "inspect"; readonly withSenders?: boolean }
   | ({ readonly verb: "browse" } & Pick<BrowseQuery, "path" | "from">)
   | ({ readonly verb: "count-unsaved" } & IndexRange)
+  | TapRequest
+  | SearchRequest
   | NamedRequest
   | LoadDevicesRequest
   | ListUnreachedRequest

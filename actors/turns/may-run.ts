@@ -1,7 +1,7 @@
 /** Whether an agent may run now. Every way to run a turn asks here. */
 import { isOver } from "../../coordination/registry/agent-state.ts";
 import { FROZEN_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
-import type { AgentCell } from "../cell/cell.ts";
+import { type AgentCell, needsGeneralPath } from "../cell/cell.ts";
 import type { ThreadView } from "../thread/memory.ts";
 
 // Copies, because V8 reads an imported binding again at each use.
@@ -15,8 +15,7 @@ export function mayRun(cell: AgentCell | undefined, marks: Uint16Array): cell is
 
 /**
  * {@link mayRun} for a message that bypasses the mailbox. Nothing may apply that would make a message from the mailbox
- * wait or be turned away: the agent has not stopped, its keys are valid, and it is not slowed for its sends. With an open
- * `later`, the state must be saved before its turn.
+ * wait or be turned away: the agent has not stopped, its keys are valid, and it is not slowed for its sends.
  */
 export function mayRunAtOnce(
   cell: AgentCell | undefined,
@@ -27,6 +26,6 @@ export function mayRunAtOnce(
     !isOver(registry.state[cell.self]) &&
     (marks[cell.self] & REVOKED) === 0 &&
     gauge.delayedUntilMs[cell.self] === 0 &&
-    cell.extras?.laters === undefined
+    !needsGeneralPath(cell)
   );
 }

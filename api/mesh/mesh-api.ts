@@ -33,6 +33,7 @@ import type { RestartOptions, RestartResult } from "../services/restart-api.ts";
 import type { Roles } from "../services/roles-api.ts";
 import type { Scale } from "../services/scale-api.ts";
 import type { AuditStore } from "../services/store-api.ts";
+import type { TapEntry } from "../services/tap-api.ts";
 import type { Threats } from "../services/threat-api.ts";
 import type { Traces } from "../services/trace-api.ts";
 import type { Trust } from "../services/trust-api.ts";
@@ -165,6 +166,16 @@ export interface Mesh extends AsyncDisposable {
    * Rejects with MESH_INVALID_OPTION for a path that does not exist, and with MESH_NO_ANSWER if its worker is blocked.
    */
   browse(address: string, query?: BrowseQuery): Promise<BrowsedPage>;
+  /**
+   * Begins to record an agent's turns, and resolves with its reports. They end when `signal` aborts, when the loop over them
+   * ends, or when a child ends or a member is removed. A worker has at most 16 taps.
+   *
+   * Rejects with UnknownActorError, and with MESH_NO_ANSWER if the agent's worker is blocked.
+   */
+  tap(
+    address: string,
+    options?: { readonly signal?: AbortSignal },
+  ): Promise<AsyncGenerator<TapEntry, void, void>>;
   /**
    * The number of fixed agents at or below an address that have a state but no `snapshot` hook, so that any restart loses
    * that state. Undefined if a worker does not answer within 2 s.

@@ -16,6 +16,7 @@ import type {
   GatherResult,
   Operation,
 } from "./operation-api.ts";
+import type { RoleQueries } from "./role-queries.ts";
 import type {
   AddArguments,
   AnyMessage,
@@ -97,7 +98,9 @@ type Selecting<Options, Roles, Select> = Omit<Options, "select"> & {
 };
 
 /** A mesh of the type `Base`, whose messages are checked against the roles of its tree. */
-export type WithTree<Base, Roles> = Omit<Base, keyof TreeAccess<Roles>> & TreeAccess<Roles>;
+export type WithTree<Base, Roles> = Omit<Base, keyof TreeAccess<Roles>> &
+  TreeAccess<Roles> &
+  RoleQueries<Roles>;
 
 /** A schedule whose selection and payload are checked against the roles. For a list, some role must take the payload. */
 export type TreeSchedule<Roles = object> = [keyof Roles] extends [never]

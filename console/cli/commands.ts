@@ -26,6 +26,7 @@ import { logsCommand } from "../catalog/observe/logs-command.ts";
 import { outagesCommand } from "../catalog/observe/outages-command.ts";
 import { runsCommand } from "../catalog/observe/runs-command.ts";
 import { statusCommand, topCommand, treeCommand } from "../catalog/observe/status-commands.ts";
+import { tapCommand } from "../catalog/observe/tap-command.ts";
 import { traceCommand } from "../catalog/observe/trace-command.ts";
 import { watchCommand } from "../catalog/observe/watch-command.ts";
 import { whyCommand } from "../catalog/observe/why-command.ts";
@@ -102,6 +103,7 @@ const GROUPS: Readonly<Record<string, readonly Command[]>> = {
     inspectCommand,
     browseCommand,
     whyCommand,
+    tapCommand,
     traceCommand,
     runsCommand,
     deadLettersCommand,

@@ -217,6 +217,8 @@ export interface MeshCommandSpec<P extends Parameters, Data> extends CommandWord
   readonly ifInterrupted?: (args: Arguments<P>) => string | undefined;
   /** It runs until it is interrupted, which is no failure. */
   readonly isEndless?: boolean;
+  /** For a command that streams entries as they come: the text of one. See `streamed-entries.ts`. */
+  readonly renderEntry?: (entry: unknown, style: Style) => string;
   /** Takes over the terminal instead of printing once. With `--json` it prints the documents itself. */
   readonly show?: (frontEnd: FrontEnd, line: MeshConnection, args: Arguments<P>) => Promise<number>;
 }

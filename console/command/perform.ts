@@ -23,6 +23,7 @@ import { helpOf, overview, usageOf } from "./help.ts";
 import { withInterruptionNotice } from "./interruption-notice.ts";
 import type { CommandStreams, LaterResult, MeshConnection } from "./mesh-connection.ts";
 import { mistypedJson } from "./mistyped-json.ts";
+import { printingEntries } from "./streamed-entries.ts";
 import type { TypedLine } from "./typed-line.ts";
 
 /** Errors whose cause is in the user's own code, and is printed with its stack. */
@@ -76,7 +77,7 @@ export async function perform(frontEnd: FrontEnd, what: Performance): Promise<nu
       ? task()
       : withStreams(frontEnd, paths, (streams) =>
           notice === undefined
-            ? task(streams)
+            ? task(printingEntries(frontEnd, command, form !== "page", streams))
             : withInterruptionNotice(frontEnd, notice, what.signal, streams, task),
         );
   // The summary must not become part of the command's output.

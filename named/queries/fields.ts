@@ -9,8 +9,9 @@ import type { Scalar } from "../stores/ordered-keys.ts";
 import { RESERVED_PREFIX } from "../stores/store.ts";
 
 /** Maximum fields of one agent's index. */
-const MAX_FIELDS = 16;
-const MAX_TEXT_BYTES = 1024;
+export const MAX_FIELDS = 16;
+/** Maximum size of a text field. */
+export const MAX_TEXT_BYTES = 1024;
 /** The name of an index field: 1 to 64 printable characters. */
 const FIELD_NAME = /^(?!#|__proto__$)\P{C}{1,64}$/u;
 
@@ -92,9 +93,14 @@ export function isAbsentIn(json: string): boolean {
   return json.includes(RUNS_FIELD) && JSON.parse(json)[RUNS_FIELD] === false;
 }
 
+/** Whether a field can have this name. */
+export function isFieldName(name: unknown): name is string {
+  return typeof name === "string" && FIELD_NAME.test(name);
+}
+
 /** Returns the name of a field, or throws InvalidOptionError. */
 export function checkedField(label: string, name: unknown): string {
-  if (typeof name === "string" && FIELD_NAME.test(name)) return name;
+  if (isFieldName(name)) return name;
   throw new InvalidOptionError(
     label,
     name,

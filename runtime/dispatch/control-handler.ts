@@ -33,6 +33,7 @@ import type { FrameMemory } from "../../mailbox/ring.ts";
 import { backupCoordinator } from "../../supervisors/backup-coordinator.ts";
 import { RepairHandler } from "../../supervisors/healing/repair-handler.ts";
 import { operatorRestarts } from "../../supervisors/operator-restarts.ts";
+import { searchStates } from "../inspection/state-search.ts";
 import type { ThreadComponents } from "./thread-components.ts";
 
 /** Longest text of a message that is shown. */
@@ -111,6 +112,12 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
         };
       case "browse":
         return browse(target, request);
+      case "search-states":
+        return searchStates(components, request);
+      case "tap":
+        return components.taps.read(target, request);
+      case "untap":
+        return components.taps.close(request);
       case "count-unsaved":
         return { unsaved: countUnsaved(request.from, request.to) };
       case "restart":

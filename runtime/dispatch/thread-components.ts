@@ -1,6 +1,7 @@
 import { CellTable } from "../../actors/cell/cell-table.ts";
 import { Checkpoints } from "../../actors/cell/checkpoints.ts";
 import { Hooks } from "../../actors/hooks.ts";
+import { WorkerTaps } from "../../actors/inspection/taps/worker-taps.ts";
 import { ActorHost } from "../../actors/lifecycle/actor-host.ts";
 import { ActorLifecycle } from "../../actors/lifecycle/actor-lifecycle.ts";
 import { BehaviorSwap } from "../../actors/lifecycle/behavior-swap.ts";
@@ -66,6 +67,7 @@ export class ThreadComponents {
   readonly contextIntegrity: ContextIntegrity;
   readonly behaviorSwap: BehaviorSwap;
   readonly resourceSnapshots: ResourceSnapshots;
+  readonly taps: WorkerTaps;
   readonly lifecycle: ActorLifecycle;
   readonly turnRunner: TurnRunner;
   readonly arrivalPlanner: ArrivalPlanner;
@@ -141,7 +143,9 @@ export class ThreadComponents {
       stopHooks,
     });
     const resourceSnapshots = new ResourceSnapshots(thread, cells, deduplicator, deathWatch);
+    const taps = new WorkerTaps(thread, cells);
     const lifecycle = new ActorLifecycle({
+      taps,
       thread,
       hooks,
       cells,
@@ -276,6 +280,7 @@ export class ThreadComponents {
     this.contextIntegrity = contextIntegrity;
     this.behaviorSwap = behaviorSwap;
     this.resourceSnapshots = resourceSnapshots;
+    this.taps = taps;
     this.lifecycle = lifecycle;
     this.turnRunner = turnRunner;
     this.arrivalPlanner = arrivalPlanner;

@@ -6,7 +6,7 @@ import { firstArgumentOf, optionsOf } from "../../actors/thread/call-options.ts"
 import type { ThreadPorts } from "../../actors/thread/context.ts";
 import type { AskOptions, TellOptions } from "../../api/actor/context.ts";
 import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
-import { checkType } from "../../api/actor/known-options.ts";
+import { checkType, knownOptions } from "../../api/actor/known-options.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { Receipt } from "../../api/actor/receipt.ts";
 import type { ActorRef, Target } from "../../api/actor/ref.ts";
@@ -62,6 +62,8 @@ import type { Topology } from "../../coordination/topology/topology.ts";
 import type { NamedClient } from "../../named/client.ts";
 import type { Membership } from "../../supervisors/members/membership.ts";
 import { withNameCircuits } from "../../supervisors/safeguards/name-circuits.ts";
+import { findInRole } from "../inspection/find-in-role.ts";
+import { openTap } from "../inspection/open-tap.ts";
 import type { MainServices } from "./main-services.ts";
 import { checkEvent, checked, serviceOptions } from "./service-options.ts";
 
@@ -180,6 +182,14 @@ export abstract class MeshFacade {
     return this.#mainServices.adminActions.browse(this.#named(address), query);
   }
 
+  async tap(address: string, options: { signal?: AbortSignal } = {}): ReturnType<Mesh["tap"]> {
+    const { signal } = knownOptions("options", options, { signal: "signal" });
+    const { inspection, route } = this.#mainServices;
+    if (checkType("address", address, "string").includes(":"))
+      route.names?.checkAgent("address", address);
+    return openTap(inspection, address, signal);
+  }
+
   async countUnsaved(address: string): Promise<number | undefined> {
     // Named agents are always saved, and a child of another node has no address here.
     if (checkType("address", address, "string").includes(":")) return 0;
@@ -289,8 +299,13 @@ export abstract class MeshFacade {
     return this.#namedFor("get").get(kind, key, options);
   }
 
-  find(kind: string, where?: never, options?: object): unknown {
-    return this.#namedFor("find").find(kind, where, options);
+  find(name: string, where?: never, options?: object): unknown {
+    const kinds = this.named?.kinds.map((kind) => kind.name) ?? [];
+    // Without a tree, a name that is no kind is a misspelt one.
+    if (this.named !== undefined && (kinds.includes(name) || this.topology.tree === undefined))
+      return this.named.find(name, where, options);
+    const role = checkType("role", name, "string");
+    return findInRole(this.#mainServices.inspection, kinds, role, where, options);
   }
 
   all(kind: string, options?: object): unknown {

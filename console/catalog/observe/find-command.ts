@@ -1,6 +1,6 @@
-/** `find`: lists named agents by their index fields. */
+/** `find`: lists the agents of a role by their states, or those of a kind by their index fields. */
 
-import { MeshError } from "../../../api/actor/errors.ts";
+import type { MeshWithKinds } from "../../../api/mesh/mesh-api.ts";
 import type { Match, Where } from "../../../api/named/queries.ts";
 import { defined, parseJson } from "../../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
@@ -16,15 +16,16 @@ interface Found {
   readonly hasMore: boolean;
 }
 
-/** `find KIND [CONDITION...]`. */
+/** `find ROLE|KIND [CONDITION...]`. */
 export const findCommand: MeshCommand = meshCommand({
   name: "find",
-  help: "List the agents of a kind by their index fields, active or stored.",
+  help: "List the agents of a role by their states, or those of a kind by their index fields.",
   details:
     "A condition is a field, one of = < <= > >=, and a value. Repeat = for a field to allow several values. " +
-    "In a shell, quote a condition with < or >.",
+    "In a shell, quote a condition with < or >. A role covers fixed agents, members and children, and a nested " +
+    "field is written limits.high. A kind covers active and stored agents.",
   parameters: {
-    kind: argument(text("the name of a kind"), "a kind that has an index"),
+    kind: argument(text("the name of a role or a kind"), "a role, or a kind that has an index"),
     where: {
       schema: anything("conditions such as status=open").optional(),
       help: "conditions such as status=open, or the JSON object that mesh.find takes",
@@ -45,6 +46,7 @@ export const findCommand: MeshCommand = meshCommand({
     limit: countOption(1, 10_000, "maximum number of agents to list (default: 100)"),
   },
   examples: [
+    "find sensor status=silent",
     "find order status=open",
     "find order 'total>=100' --order-by total --reverse --limit 10",
   ],
@@ -53,14 +55,10 @@ export const findCommand: MeshCommand = meshCommand({
     { mesh, signal },
     { kind, where, orderBy, after: given, reverse = false, limit = 100 },
   ): Promise<Found> => {
-    if (mesh.named === undefined)
-      throw new MeshError(
-        "MESH_UNKNOWN_KIND",
-        "this mesh has no kinds; start it with --kinds, or use `agents`",
-      );
-    const { named } = mesh;
+    // Every mesh has `find`, but its type depends on the options.
+    const finder = mesh as MeshWithKinds;
     const has: Probe = async (field, comparison) => {
-      for await (const _ of named.find(kind, { [field]: comparison }, { limit: 1, signal }))
+      for await (const _ of finder.find(kind, { [field]: comparison }, { limit: 1, signal }))
         return true;
       return false;
     };
@@ -71,8 +69,9 @@ export const findCommand: MeshCommand = meshCommand({
       | undefined;
     const options = { ...defined({ orderBy, after }), reverse, limit: limit + 1, signal };
     const matches: Found["matches"][number][] = [];
-    for await (const { key, fields } of mesh.named.find(kind, conditions, options))
-      matches.push({ address: `${kind}:${key}`, key, fields });
+    // A role's match has its own address.
+    for await (const match of finder.find(kind, conditions, options))
+      matches.push({ address: `${kind}:${match.key}`, ...match });
     return { matches: matches.slice(0, limit), hasMore: matches.length > limit };
   },
   render: renderFound,

@@ -1,0 +1,89 @@
+/** `mesh.tap` on main: reads an agent's turns from its worker. */
+import { resolve } from "../../actors/cell/resolve.ts";
+import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
+import { coordinatorOfName, isName } from "../../actors/thread/addresses.ts";
+import type { ThreadContext } from "../../actors/thread/context.ts";
+import type { TapReply } from "../../actors/thread/control-requests.ts";
+import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
+import type { TapEntry } from "../../api/services/tap-api.ts";
+import { STOPPED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
+import { refOf } from "../../coordination/registry/child-ref.ts";
+import { isNamedRow, kindOf } from "../../coordination/topology/topology.ts";
+import { pauseOn } from "../../platform/promises.ts";
+import type { InspectionParts } from "./parts.ts";
+
+/** The pause between two reads, ms. */
+const READ_EVERY_MS = 50;
+
+/** An agent as its worker's taps know it, and the row to which requests go. */
+interface Tapped {
+  readonly agent: number | string;
+  readonly row: number;
+  hasEnded(): boolean;
+}
+
+/** See `Mesh.tap`. */
+export async function openTap(
+  parts: InspectionParts,
+  address: string,
+  signal?: AbortSignal,
+): Promise<AsyncGenerator<TapEntry, void, void>> {
+  const tapped = tappedAt(parts.thread, address);
+  // Other nodes open taps too.
+  const id = `${parts.thread.ports.clock.nowMs()} ${parts.thread.ports.random.next()}`;
+  if ((await read(parts.requests, tapped, id)) === undefined)
+    throw new MeshError(
+      "MESH_NO_ANSWER",
+      `the worker of ${address} does not answer: it is blocked or restarting; why shows the cause`,
+    );
+  return entriesOf(parts, tapped, id, signal);
+}
+
+async function* entriesOf(
+  { requests, later }: InspectionParts,
+  tapped: Tapped,
+  id: string,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<TapEntry, void, void> {
+  try {
+    while (signal?.aborted !== true) {
+      const hadEnded = tapped.hasEnded();
+      const reply = await read(requests, tapped, id);
+      // An answer that comes too late takes its entries along.
+      if (reply?.isNew !== false) yield { type: "gap" };
+      yield* reply?.entries ?? [];
+      if (!hadEnded) await pauseOn(later, READ_EVERY_MS);
+      else if (!reply?.entries.length) return;
+    }
+  } finally {
+    // If this does not arrive, the tap's lease ends it.
+    requests
+      .ask(tapped.row, { verb: "untap", id, agent: tapped.agent }, REQUEST_MS)
+      .catch(() => {});
+  }
+}
+
+async function read(
+  requests: ControlSender,
+  { row, agent }: Tapped,
+  id: string,
+): Promise<TapReply | undefined> {
+  return (await requests.ask(row, { verb: "tap", id, agent }, REQUEST_MS)) as TapReply | undefined;
+}
+
+function tappedAt(thread: ThreadContext, address: string): Tapped {
+  const { view } = thread;
+  const { topology, registry } = view;
+  if (isName(view, address))
+    return { agent: address, row: coordinatorOfName(topology, address), hasEnded: () => false };
+  const row = resolve(thread, address);
+  const kind = kindOf(topology, row);
+  const ref = refOf(topology, registry, row);
+  // A fixed agent that has stopped can be restarted.
+  const hasEnded = (): boolean =>
+    refOf(topology, registry, row) !== ref ||
+    registry.state[row] === (kind === "spawned" ? STOPPED : VACANT_SLOT);
+  if ((kind !== "agent" && kind !== "spawned") || isNamedRow(topology, row) || hasEnded())
+    throw new UnknownActorError(address, "one agent that exists; a named agent is kind:key");
+  return { agent: ref, row, hasEnded };
+}

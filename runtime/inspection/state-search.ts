@@ -1,0 +1,121 @@
+/** `find` on a worker: tests the live states of a role, one short slice for each request. */
+import type { AgentCell } from "../../actors/cell/cell.ts";
+import type { CellTable } from "../../actors/cell/cell-table.ts";
+import type { BehaviorCatalog } from "../../actors/lifecycle/resource-snapshots.ts";
+import { addressIn } from "../../actors/thread/addresses.ts";
+import type { ThreadContext } from "../../actors/thread/context.ts";
+import type { SearchReply, SearchRequest } from "../../actors/thread/control-requests.ts";
+import type { Behavior } from "../../api/actor/behavior.ts";
+import type { RoleMatch } from "../../api/mesh/role-queries.ts";
+import { STOPPED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
+import { rowsInUse } from "../../coordination/registry/registry.ts";
+import { sectorOf } from "../../coordination/topology/topology.ts";
+import { identityOf, roleAt, roleNamesOf } from "../../coordination/topology/tree.ts";
+import { meets } from "../../named/queries/conditions.ts";
+import type { Fields } from "../../named/queries/fields.ts";
+import { ABSENT, fieldAt, topFieldsOf } from "./state-fields.ts";
+
+/** A slice ends after this time, ms. No turn of its worker runs meanwhile. */
+const SLICE_MS = 1;
+/** States that are read between two readings of the clock. */
+const STATES_A_READING = 16;
+
+/** The collaborators of {@link searchStates}. */
+export interface SearchParts {
+  readonly thread: ThreadContext;
+  readonly cells: CellTable;
+  readonly resourceSnapshots: { readonly catalog: BehaviorCatalog };
+}
+
+/** Answers one request. Throws what a proxy or an `inspect` method in a state throws. */
+export function searchStates(parts: SearchParts, request: SearchRequest): SearchReply {
+  const { view, ports, plan } = parts.thread;
+  const roles = rolesOf(parts);
+  if (!roles.includes(request.role)) return { matches: [], present: [], roles };
+  const paths = request.fields.map((field) => field.split("."));
+  const present = new Set<string>();
+  const matches: RoleMatch[] = [];
+  const untilMs = ports.clock.nowMs() + SLICE_MS;
+  let example: string[] | undefined;
+  let [states, bytes] = [0, 0];
+  for (const cell of cellsOfRole(parts, request)) {
+    const isOverdue = ++states % STATES_A_READING === 0 && ports.clock.nowMs() > untilMs;
+    if (isOverdue || bytes > plan.maxPayloadBytes / 4)
+      return { matches, present: [...present], example, next: cell.self };
+    // An agent whose `init` has not returned has no state.
+    if (cell.state !== undefined) example ??= Object.keys(topFieldsOf(cell.state));
+    const used: Fields = {};
+    for (const [nth, field] of request.fields.entries()) {
+      const value = fieldAt(cell.state, paths[nth]);
+      if (value === undefined) continue;
+      if (value !== ABSENT) present.add(field);
+      used[field] = value === ABSENT ? null : value;
+    }
+    if (!meets(used, request.conditions)) continue;
+    const address = addressIn(view, cell.self);
+    const match = {
+      address,
+      key: keyOf(parts, cell),
+      fields: { ...topFieldsOf(cell.state), ...used },
+    };
+    matches.push(match);
+    bytes += sizeOf(match);
+  }
+  return { matches, present: [...present], example };
+}
+
+/** The roles of the tree, and the exports that children can run. */
+function rolesOf({ thread, resourceSnapshots }: SearchParts): string[] {
+  const exported = Array.from(resourceSnapshots.catalog.origins.values(), ({ name }) => name);
+  const all = [...roleNamesOf(thread.view.topology.tree?.layout ?? []), ...exported];
+  return [...new Set(all)].filter((name) => name !== "default");
+}
+
+/** The role's agents in the request's sectors, and then their children, from the request's row on. */
+function* cellsOfRole(
+  { thread, cells, resourceSnapshots: { catalog } }: SearchParts,
+  { role, sectors, from }: SearchRequest,
+): Iterable<AgentCell> {
+  const { topology, registry, routes } = thread.view;
+  const end = sectors.to * topology.agentsPerSector;
+  for (let row = Math.max(from, sectors.from * topology.agentsPerSector); row < end; row++) {
+    const cell = roleAt(topology.tree, row)?.name === role ? cells.cellOf(row) : undefined;
+    if (cell !== undefined && registry.state[row] !== VACANT_SLOT) yield cell;
+  }
+  const behaviors = behaviorsNamed(catalog, role);
+  for (
+    let row = Math.max(from, topology.spawnBase), last = rowsInUse(registry);
+    row < last;
+    row++
+  ) {
+    const cell = cells.cellOf(row);
+    if (cell === undefined || !behaviors.has(cell.origin) || registry.state[row] === STOPPED)
+      continue;
+    const sector = sectorOf(topology, routes.homeOf(row));
+    if (sector >= sectors.from && sector < sectors.to) yield cell;
+  }
+}
+
+/** What the modules export under a name, also in the versions before a reload. */
+function behaviorsNamed({ origins, behaviors }: BehaviorCatalog, name: string): Set<Behavior> {
+  const found = new Set<Behavior>();
+  for (const [behavior, origin] of origins) if (origin.name === name) found.add(behavior);
+  // `origins` has only the first name of a behavior that is exported twice.
+  for (const [key, behavior] of behaviors) if (key.endsWith(` ${name}`)) found.add(behavior);
+  return found;
+}
+
+function keyOf({ thread }: SearchParts, cell: AgentCell): string {
+  const { tree } = thread.view.topology;
+  return cell.parent < 0 && tree !== undefined ? identityOf(tree, cell.self).key : cell.name;
+}
+
+/** About a match's encoded size, bytes. */
+function sizeOf({ address, key, fields }: RoleMatch): number {
+  let bytes = address.length + key.length + 24;
+  for (const name in fields) {
+    const value = fields[name];
+    bytes += name.length + (typeof value === "string" ? Buffer.byteLength(value) : 0) + 10;
+  }
+  return bytes;
+}

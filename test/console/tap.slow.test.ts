@@ -1,0 +1,191 @@
+// `tap` and `find` on real threads, through the API and the console.
+import { expect, onTestFinished, test } from "vitest";
+import { commandLine, newDirectory, openMesh } from "../support/embedded.ts";
+import { agentModule, pause, until } from "../support/mesh.ts";
+
+const tree = { site: { agents: { hub: 1, sensor: { max: 3 } } } };
+
+async function site(more = {}) {
+  const dataDir = newDirectory();
+  const mesh = await openMesh({ agent: agentModule("inspected"), tree, dataDir, ...more });
+  mesh.on("emit", () => {});
+  for (const key of ["a", "b"]) await mesh.add("site/sensor", key);
+  return { mesh, dataDir };
+}
+
+/** Opens a tap. `next` waits for its next entry. */
+async function tapOf(mesh, address) {
+  const ending = new AbortController();
+  onTestFinished(() => ending.abort());
+  const entries = await mesh.tap(address, { signal: ending.signal });
+  const next = async () => (await entries.next()).value;
+  const turnOf = async (message) => {
+    await mesh.ask(address, message).catch((error) => error);
+    return next();
+  };
+  return { entries, next, turnOf };
+}
+
+test("a turn has its sender, message, changes, sends, answer and duration", async () => {
+  const { mesh } = await site();
+  const [a, b] = [await tapOf(mesh, "sensor-a"), await tapOf(mesh, "sensor-b")];
+  const message = { set: { celsius: 9 }, high: 7, push: [9], sleepMs: 30, answer: 5 };
+  const turn = await a.turnOf({ ...message, tell: "sensor-b", ask: "sensor-b", emit: "alarm" });
+  expect(turn).toMatchObject({
+    kind: "ask",
+    from: "outside",
+    message: expect.stringContaining("set: { celsius: 9 }"),
+    end: { outcome: "ready", text: "5" },
+  });
+  expect(turn.changes).toEqual([
+    { field: "celsius", before: "4", after: "9" },
+    { field: "limits.high", before: "8", after: "7" },
+    { field: "window[0]", after: "9" },
+  ]);
+  expect(turn.sent).toEqual([
+    { kind: "tell", to: "site/sensor-b", message: "'before'" },
+    { kind: "ask", to: "site/sensor-b", message: "'question'" },
+    { kind: "emit", to: "alarm", message: "7" },
+  ]);
+  expect(turn.durationMs).toBeGreaterThan(25);
+  expect(Math.abs(turn.timeMs - Date.now())).toBeLessThan(60_000);
+  expect(await b.next()).toMatchObject({ kind: "tell", from: "site/sensor-a", changes: [] });
+  expect(await b.next()).toMatchObject({ kind: "ask", from: "site/sensor-a" });
+});
+
+test("it shows every end of a turn, and what a rollback has dropped, through restarts", async () => {
+  const { mesh } = await site();
+  const { turnOf, next } = await tapOf(mesh, "sensor-a");
+  const sends = { tell: "sensor-b", sleepMs: 5, tellAfter: "sensor-b", emit: "alarm" };
+  const crash = await turnOf({ ...sends, set: { celsius: 1 }, crash: true });
+  expect(crash).toMatchObject({ end: { outcome: "failed" }, isUndone: true });
+  expect(crash.end.text).toContain("no such probe");
+  expect(crash.sent.map(({ isDropped }) => isDropped)).toEqual([undefined, true, true]);
+  expect((await turnOf({ refuse: true })).end).toEqual({
+    outcome: "refused",
+    text: "TOO_WARM: over the limit",
+  });
+  expect((await turnOf({ conflict: true })).end.outcome).toBe("conflict");
+  expect((await turnOf({ later: true })).end).toEqual({ outcome: "later" });
+  expect(await next()).toMatchObject({ type: "answer", end: { outcome: "ready", text: "'late'" } });
+  await turnOf({ timerMs: 1 });
+  expect(await next()).toMatchObject({ kind: "timer" });
+  await mesh.cascade({ id: "noon", payload: {}, at: "in 300ms" }, { select: "sensor" });
+  expect(await next()).toMatchObject({ kind: "operation", from: "noon" });
+  expect(await next()).toMatchObject({ kind: "act", changes: [{ after: "'acted'" }] });
+});
+
+test("in a flood, every turn is shown or counted", async () => {
+  const { mesh } = await site();
+  const { next } = await tapOf(mesh, "sensor-a");
+  for (let n = 0; n < 3000; n++) await mesh.tell("sensor-a", { set: { celsius: n } });
+  await mesh.ask("sensor-a", {});
+  let [shown, skipped] = [0, 0];
+  while (shown + skipped < 3001) {
+    const { type, turns } = await next();
+    if (type === "turn") shown++;
+    else skipped += turns;
+  }
+  expect([shown, skipped]).toEqual([200, 2801]);
+});
+
+test("many changes of a field are counted, and a huge one is named", async () => {
+  const { mesh } = await site();
+  const { turnOf } = await tapOf(mesh, "sensor-a");
+  expect((await turnOf({ push: Array(9000).fill(1) })).changes).toMatchObject([
+    { field: "window", count: 9000 },
+  ]);
+  expect(await turnOf({ push: Array(9000).fill(1), high: 1 })).toMatchObject({
+    changes: [{ field: "limits.high" }],
+    uncompared: ["window"],
+  });
+});
+
+test("it ends with its member or child, and shows no next owner of the place", async () => {
+  const { mesh } = await site();
+  await mesh.ask("site/hub", { spawn: "sensor", names: ["c1"] });
+  const [member, child] = [await tapOf(mesh, "sensor-a"), await tapOf(mesh, "site/hub/c1")];
+  await mesh.remove("sensor-a");
+  for (const key of ["a", "c"]) await mesh.add("site/sensor", key);
+  for (const key of ["a", "c"]) await mesh.ask(`sensor-${key}`, {});
+  expect(await member.entries.next()).toEqual({ done: true, value: undefined });
+  expect(await child.turnOf({ stop: true })).toMatchObject({ type: "turn" });
+  expect((await child.entries.next()).done).toBe(true);
+});
+
+test("it hides what inspect hides, and calls no getter", async () => {
+  const { mesh } = await site();
+  await mesh.ask("site/hub", { spawn: "probe", names: ["p1"] });
+  const turn = await (await tapOf(mesh, "site/hub/p1")).turnOf({});
+  expect(turn.changes).toEqual([{ field: "depth", before: "1", after: "2" }]);
+});
+
+test("it follows a named agent from before its first call, and shows no session", async () => {
+  const { mesh } = await site({ kinds: new URL("../agents/named-kinds.mjs", import.meta.url) });
+  const { next } = await tapOf(mesh, "counter:c1");
+  await mesh.get("counter", "c2").add(5);
+  await mesh.get("counter", "c1").add(2);
+  await mesh.get("counter", "c1", { idempotencyKey: "secret-key" }).add(3);
+  const turns = [await next(), await next()];
+  expect(turns).toMatchObject([
+    { message: "[ 'counter:c1', 'add', 2 ]", end: { outcome: "ready", text: "2" } },
+    { message: "[ 'counter:c1', 'add', 3 ]", changes: [{ before: "2", after: "5" }] },
+  ]);
+  expect(JSON.stringify(turns)).not.toContain("secret-key");
+  await expect(mesh.tap("countr:c1")).rejects.toThrow("countr");
+});
+
+test("it reports a gap when the worker is replaced, and continues", async () => {
+  const { mesh } = await site({ workers: 1 });
+  const { next, turnOf } = await tapOf(mesh, "sensor-a");
+  await mesh.kill("worker-1");
+  await until("the new worker", async () => (await mesh.ask("sensor-b", {})).state === 1);
+  expect(await next()).toEqual({ type: "gap" });
+  expect(await turnOf({ answer: 1 })).toMatchObject({ end: { text: "1" } });
+});
+
+test("it refuses what is not one agent, and a worker's 17th tap", async () => {
+  const { mesh } = await site();
+  for (const name of ["site", "sensor", "sensor-x", "orchestrator"])
+    await expect(mesh.tap(name), name).rejects.toMatchObject({ code: "MESH_UNKNOWN_ACTOR" });
+  const taps = [];
+  for (let n = 0; n < 16; n++) taps.push(await tapOf(mesh, "sensor-a"));
+  await expect(mesh.tap("sensor-b")).rejects.toThrow("16 taps");
+  await taps[0].turnOf({});
+  await taps[0].entries.return();
+  await tapOf(mesh, "sensor-b");
+  await mesh.stop();
+  await expect(mesh.tap("sensor-b")).rejects.toMatchObject({ code: "MESH_STOPPED" });
+});
+
+test("the console prints turns until --count, as text or JSON, and escapes them", async () => {
+  const { mesh, dataDir } = await site();
+  let isOver = false;
+  const both = Promise.all(
+    ["", " --json"].map((flag) => commandLine(dataDir, `tap sensor-a --count 2${flag}`)),
+  ).finally(() => (isOver = true));
+  for (let n = 0; !isOver; await pause(20))
+    await mesh.ask("sensor-a", { set: { celsius: ++n }, emit: "\x1b[2J", answer: "fine" });
+  const [page, json] = await both;
+  expect(page).toMatchObject({ code: 0, stderr: expect.stringContaining("tapping site/sensor-a") });
+  expect(page.stdout.match(/ask from outside: .*\n {2}celsius: \d+ → \d+\n/g)).toHaveLength(2);
+  expect(page.stdout).toMatch(/ {2}ready in [\d.]+ ms: 'fine'\n$/);
+  expect(page.stdout).not.toContain("\x1b");
+  const documents = json.stdout.trim().split("\n");
+  expect(documents.map((line) => JSON.parse(line).type)).toEqual(["turn", "turn"]);
+});
+
+test("the console finds the agents of a role", async () => {
+  const { mesh, dataDir } = await site();
+  await mesh.ask("sensor-b", { set: { status: "silent", celsius: 11 } });
+  const { stdout } = await commandLine(dataDir, "find sensor status=silent 'celsius>10'");
+  expect(stdout).toMatch(/^AGENT +status +celsius\nsite\/sensor-b +silent +11\n$/);
+  const json = await commandLine(dataDir, "find sensor --order-by celsius --limit 1 --json");
+  expect(JSON.parse(json.stdout)).toMatchObject({
+    matches: [{ address: "site/sensor-a", key: "a" }],
+    hasMore: true,
+  });
+  expect(await commandLine(dataDir, "find sensor stauts=silent")).toMatchObject({
+    stderr: expect.stringContaining("status, celsius"),
+  });
+});
