@@ -106,7 +106,9 @@ describe("with a running mesh", () => {
     );
     assert.isFalse(failed);
     assert.match(out, /^resolved by anna at .*, HUMAN_REVIEW: mended\n {2}value: \{"a":1\}/);
-    assert.isTrue((await run("conflicts", "resolve", ids[0], "--method", "reroute")).failed);
+    const again = await run("conflicts", "resolve", ids[0], "--method", "reroute").catch(String);
+    assert.include(again, "is already decided, by anna: mended");
+    assert.isTrue((await run("conflicts", "resolve", ids[0], "--method", "human_review")).failed);
     const kept = await run("conflicts", "resolve", ids[0], "--keep", "expected").catch(String);
     assert.include(kept, "has no expected value");
     assert.match((await run("conflicts", "verify")).out, /is intact/);

@@ -98,8 +98,10 @@ export interface Conflicts {
   get(conflictId: string): Promise<ConflictHistory | undefined>;
   /**
    * Runs a strategy or applies the operator's decision, and appends the outcome to the log. Concurrent calls run one at
-   * a time. Rejects with MESH_NO_CONFLICT for an unknown id, and with MESH_DECIDED if a strategy was requested and the
-   * conflict was resolved before it could run.
+   * a time. Rejects with MESH_NO_CONFLICT for an unknown id, and with MESH_DECIDED if the conflict is already resolved, except:
+   *
+   * - The method `HUMAN_REVIEW` without an outcome or value puts a resolved conflict into the inbox again.
+   * - An outcome, a value or a chosen method replaces a resolution that the mesh has made automatically.
    */
   resolve(conflictId: string, options?: ResolveOptions): Promise<Resolution>;
   /** Verifies the log's hash chain up to its last signature, and reports where it was altered. */

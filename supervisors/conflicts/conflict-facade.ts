@@ -89,7 +89,13 @@ export class ConflictFacade {
     const recorder = this.#recorder;
     const parties = new ConflictParties(ports.view, ports.thread.departures);
     this.hourly = new HourlyConflicts({ ...ports, log });
-    this.inbox = new QuestionInbox({ ...ports, log, recorder, newId });
+    this.inbox = new QuestionInbox({
+      ...ports,
+      log,
+      recorder,
+      newId,
+      decideItem: (item, decide) => this.conflicts.decideItem(item, decide),
+    });
     this.quarantine = new QuarantineStore({ log, recorder, nowMs, tell: ports.tell, parties });
     this.conflicts = new ConflictService({
       ...ports,
@@ -102,7 +108,6 @@ export class ConflictFacade {
       runStrategy: (...request) => runStrategy({ ...ports, log, parties }, ...request),
       reviews: new ConflictReviews(this.inbox, log),
     });
-    this.inbox.on("decided", (item) => this.conflicts.onReviewed(item));
   }
 
   /** Opens the log. Rejects if another mesh has it open, it was truncated, or SQLite is unavailable. */

@@ -37,7 +37,11 @@ async function serviceOver(memory: MemoryLog, strategy: () => Promise<Finding> =
     onRefusal() {},
   });
   recorder.begin(memory.head().count);
-  const inbox = new QuestionInbox({ ...ports, recorder });
+  const inbox = new QuestionInbox({
+    ...ports,
+    recorder,
+    decideItem: (item, decide) => service.decideItem(item, decide),
+  });
   await inbox.begin();
   const run = async (): Promise<Finding> => {
     state.strategies++;
@@ -69,7 +73,6 @@ async function serviceOver(memory: MemoryLog, strategy: () => Promise<Finding> =
     },
     mayBegin: () => state.mayBegin,
   });
-  inbox.on("decided", (item) => service.onReviewed(item));
   await service.adopt();
   const begin = (): void => {
     state.mayBegin = true;
@@ -79,6 +82,8 @@ async function serviceOver(memory: MemoryLog, strategy: () => Promise<Finding> =
     (memory.get(`conflict-${n}`)?.resolutions ?? []).map(({ by, outcome }) => `${by}: ${outcome}`);
   return { service, inbox, state, begin, wordsOn, incidents };
 }
+
+const codeOf = (error): string => error.code;
 
 function logWith(...entries: Parameters<MemoryLog["append"]>[0]): MemoryLog {
   const memory = new MemoryLog();
@@ -172,14 +177,13 @@ describe("a high-priority conflict", () => {
 });
 
 describe("resolutions of one conflict", () => {
-  test("submitted concurrently each become an entry, and each caller gets its own", async () => {
+  test("submitted concurrently: the first counts, and the others are refused", async () => {
     const { service, wordsOn } = await serviceOver(logWith(conflict(1)));
     const said = ["anna", "bert", "carl"].map((by) =>
-      service.resolve("conflict-1", { outcome: `as ${by} says`, by }),
+      service.resolve("conflict-1", { outcome: `as ${by} says`, by }).then(() => by, codeOf),
     );
-    const told = (await Promise.all(said)).map(({ by, outcome }) => `${by}: ${outcome}`);
-    assert.deepEqual(told, ["anna: as anna says", "bert: as bert says", "carl: as carl says"]);
-    assert.deepEqual(wordsOn(1), told);
+    assert.deepEqual(await Promise.all(said), ["anna", "MESH_DECIDED", "MESH_DECIDED"]);
+    assert.deepEqual(wordsOn(1), ["anna: as anna says"]);
   });
 
   test("wait for a running strategy; one from another node ends it", async () => {
@@ -205,11 +209,46 @@ describe("resolutions of one conflict", () => {
     const word = service.resolve("conflict-1", { outcome: "done by hand", by: "anna" });
     const order = await service.resolve("conflict-1", { by: "bert" }).catch((error) => error);
     assert.equal(order.code, "MESH_DECIDED");
-    assert.match(order.message, /resolved meanwhile by anna: done by hand/);
+    assert.match(order.message, /already decided, by anna: done by hand/);
     await word;
     assert.equal(state.strategies, 0);
-    assert.equal((await service.resolve("conflict-1", { by: "bert" })).outcome, DONE.outcome);
   });
+
+  test("by a person are final, unless a new review is requested", async () => {
+    const { service, wordsOn } = await serviceOver(logWith(conflict(1)), async () => FOR_PEOPLE);
+    await service.resolve("conflict-1", { value: 1, by: "anna" });
+    for (const how of [{}, { value: 2 }, { outcome: "no" }, { method: "REROUTE" } as const])
+      assert.equal(await service.resolve("conflict-1", how).catch(codeOf), "MESH_DECIDED");
+    assert.lengthOf(wordsOn(1), 1);
+    await service.resolve("conflict-1", { method: "HUMAN_REVIEW" });
+    assert.equal((await service.resolve("conflict-1", { value: 2, by: "bert" })).value, 2);
+  });
+
+  test("by the mesh give way to a person, but its strategy runs again only by name", async () => {
+    const { service } = await serviceOver(logWith(conflict(1), resolved(1)));
+    assert.equal(await service.resolve("conflict-1").catch(codeOf), "MESH_DECIDED");
+    assert.equal((await service.resolve("conflict-1", { value: 2, by: "bert" })).by, "bert");
+  });
+
+  test.each([0, 1, 2, 3, 5, 8, 13, 21])(
+    "race with its review, %i microtasks later, and only the one that counts succeeds",
+    async (ticks) => {
+      const { service, inbox, begin, wordsOn } = await serviceOver(
+        logWith(conflict(1)),
+        async () => FOR_PEOPLE,
+      );
+      begin();
+      await until("it is in review", () => wordsOn(1).length === 1);
+      const [{ itemId }] = await inbox.list();
+      const word = service.resolve("conflict-1", { outcome: "fine", by: "anna" });
+      const told = [word.then(({ by }) => by, codeOf)];
+      for (let tick = 0; tick < ticks; tick++) await undefined;
+      told.push(inbox.deny(itemId, { by: "bert" }).then(({ decidedBy }) => decidedBy, codeOf));
+      const answers = await Promise.all(told);
+      assert.lengthOf(wordsOn(1), 2);
+      assert.sameMembers(answers, ["MESH_DECIDED", wordsOn(1)[1].split(":")[0]]);
+    },
+  );
 });
 
 describe("a review", () => {

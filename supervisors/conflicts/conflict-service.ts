@@ -43,6 +43,8 @@ import { type Finding, ORDERED_PRIORITY } from "./strategies/conflict-resolver.t
 
 /** Maximum concurrent automatic strategies. Conflicts escalated to the sector may use twice as many. */
 const AT_ONCE = 4;
+/** The `by` of a resolution that no person has made. */
+const BY_MESH = "mesh";
 
 /** Dependencies of {@link ConflictService}. */
 export interface ConflictServicePorts
@@ -176,7 +178,8 @@ export class ConflictService implements Conflicts {
     await this.#restoreHolds();
     const reviewed = await log.list({ state: "review", own: true, limit: MAX_QUEUED });
     const left = [...reviewed, ...(await this.#queueOpen())];
-    for (const item of await reviews.notCarriedOut(left)) this.onReviewed(item);
+    for (const item of await reviews.notCarriedOut(left))
+      void this.decideItem(item, async () => item);
     for (const { record, resolution } of await reviews.resolvedInBetween(left))
       if (resolution !== undefined) await this.#settle(record, resolution);
   }
@@ -276,7 +279,7 @@ export class ConflictService implements Conflicts {
       lines.warn({ conflict: conflictId, outcome }, "resolved at another node meanwhile");
       return;
     }
-    await this.#conclude(record, { method: strategy.method, by: "mesh" }, found);
+    await this.#conclude(record, { method: strategy.method, by: BY_MESH }, found);
   }
 
   /** Whether the log already has a resolution from any node. That takes precedence over the automatic strategy. */
@@ -286,25 +289,23 @@ export class ConflictService implements Conflicts {
     return resolution !== undefined;
   }
 
-  async #resolveManually(
-    { record, state }: Conflict,
-    options: ResolveOptions,
-  ): Promise<Resolution> {
+  /** `conflict` is as it was when the request was made. */
+  async #resolveManually(conflict: Conflict, options: ResolveOptions): Promise<Resolution> {
+    const { record } = conflict;
     const { conflictId, strategy } = record;
     const { by = "operator", outcome = "the operator chose the value" } = options;
+    const last = (await this.get(conflictId))?.resolution;
+    if (last?.state === "resolved" && !mayReplace(last, conflict, options))
+      throw new MeshError(
+        "MESH_DECIDED",
+        `${conflictId} is already decided, by ${last.by}: ${last.outcome}. To review it again, resolve it with the method HUMAN_REVIEW`,
+      );
     if (isWord(options)) {
       const { method = "HUMAN_REVIEW" } = options;
       const value = "value" in options && { value: options.value };
       const finding: Finding = { state: "resolved", outcome, steps: [], ...value };
       return this.#conclude(record, { method, by }, finding);
     }
-    const last = (await this.get(conflictId))?.resolution;
-    // Running a strategy now would make its agent act twice.
-    if (state !== "resolved" && last?.state === "resolved")
-      throw new MeshError(
-        "MESH_DECIDED",
-        `${conflictId} was resolved meanwhile by ${last.by}: ${last.outcome}`,
-      );
     const { method = strategy.method } = options;
     const found = await this.#ports.runStrategy(record, method, ORDERED_PRIORITY);
     return this.#conclude(record, { method, by }, found);
@@ -366,28 +367,36 @@ export class ConflictService implements Conflicts {
     return this.#inTurn(conflictId, () => this.#resolveManually(conflict, order));
   }
 
-  /** Applies a human review. Approval accepts the received value, and denial keeps the agent's expected value. */
-  onReviewed(item: InboxItem): void {
-    this.#applyReview(item).catch((error: Error) => {
-      const { lines } = this.#ports;
-      lines.warn({ item: item.itemId, error: error.message }, "a review was not recorded");
+  /**
+   * Decides an inbox item with `decide`. A review is decided and applied in one turn of its conflict, so that of a review and a
+   * {@link resolve} at the same moment only one succeeds.
+   */
+  decideItem(item: InboxItem, decide: () => Promise<InboxItem>): Promise<InboxItem> {
+    const conflictId = reviewedConflict(item);
+    if (conflictId === undefined) return decide();
+    return this.#inTurn(conflictId, async () => {
+      const decided = await decide();
+      await this.#applyReview(conflictId, decided);
+      return decided;
     });
   }
 
-  async #applyReview(item: InboxItem): Promise<void> {
-    const conflictId = item.state === "closed" ? undefined : reviewedConflict(item);
-    const conflict = conflictId === undefined ? undefined : await this.get(conflictId);
-    if (conflict === undefined) return;
-    const { record } = conflict;
-    const approved = item.state === "approved";
+  /** Approval accepts the received value, and denial keeps the expected one. Never rejects: the next start applies it again. */
+  async #applyReview(conflictId: string, item: InboxItem): Promise<void> {
+    const chosen = item.state === "approved" ? "received" : "expected";
     const comment = decidingComment(item) || "no comment";
-    const chosen = approved ? "received" : "expected";
-    await this.resolve(record.conflictId, {
-      method: "HUMAN_REVIEW",
-      by: item.decidedBy ?? "operator",
-      outcome: `${item.state}, the ${chosen} value is kept: ${comment}`,
-      ...(chosen in record && { value: record[chosen] }),
-    });
+    try {
+      const conflict = await this.get(conflictId);
+      if (conflict === undefined) return;
+      await this.#resolveManually(conflict, {
+        by: item.decidedBy ?? "operator",
+        outcome: `${item.state}, the ${chosen} value is kept: ${comment}`,
+        ...(chosen in conflict.record && { value: conflict.record[chosen] }),
+      });
+    } catch (error) {
+      const fields = { item: item.itemId, error: (error as Error).message };
+      this.#ports.lines.warn(fields, "a review was not recorded");
+    }
   }
 
   verify(expected?: LogExpectation): Promise<Verification> {
@@ -445,6 +454,17 @@ function isDamaged(record: ConflictRecord): record is ConflictRecord & { readonl
   const { type, agent, source, operationId } = record;
   if (agent.includes(":")) return false;
   return type === "HASH_MISMATCH" && source !== undefined && operationId === undefined;
+}
+
+/**
+ * Whether a request may follow the `last` resolution of a resolved conflict. A person's decision is final unless a new review is
+ * requested. `conflict` is as it was when the request was made.
+ */
+function mayReplace(last: Resolution, conflict: Conflict, options: ResolveOptions): boolean {
+  if (isWord(options)) return last.by === BY_MESH;
+  // A strategy that was requested for an open conflict would make its agent act twice.
+  if (conflict.state !== "resolved" || options.method === undefined) return false;
+  return last.by === BY_MESH || options.method === "HUMAN_REVIEW";
 }
 
 /** Whether the operator supplied the outcome or value. Otherwise a strategy determines it. */

@@ -37,6 +37,8 @@ export interface InboxPorts {
   /** The date without the clock's steps forward of the last `withinMs`, which must not shorten a person's time. */
   readonly retentionDateMs?: ((withinMs: number) => number) | undefined;
   readonly newId: () => string;
+  /** Runs the approval or denial of an open item, with whatever follows from it. Default: only `decide`. */
+  readonly decideItem?: (item: InboxItem, decide: () => Promise<InboxItem>) => Promise<InboxItem>;
 }
 
 /** The inbox of questions for people, stored in the conflict log. Open items are also kept in memory. */
@@ -139,11 +141,11 @@ export class QuestionInbox implements HumanInbox {
   }
 
   approve(itemId: string, decision: Decision = {}): Promise<InboxItem> {
-    return this.#decide(itemId, "approved", decision);
+    return this.#answer(itemId, "approved", decision);
   }
 
   deny(itemId: string, decision: Decision = {}): Promise<InboxItem> {
-    return this.#decide(itemId, "denied", decision);
+    return this.#answer(itemId, "denied", decision);
   }
 
   /** Closes an item whose answer is no longer needed. */
@@ -193,6 +195,12 @@ export class QuestionInbox implements HumanInbox {
     }
   }
 
+  #answer(itemId: string, act: End, decision: Decision): Promise<InboxItem> {
+    const decide = (): Promise<InboxItem> => this.#decide(itemId, act, decision);
+    const item = this.#open.get(itemId)?.item;
+    return (item && this.#ports.decideItem?.(item, decide)) ?? decide();
+  }
+
   async #decide(
     itemId: string,
     act: End,
@@ -221,7 +229,10 @@ export class QuestionInbox implements HumanInbox {
     const open = this.#open.get(itemId);
     if (open !== undefined) return open;
     const { state, decidedBy = "somebody" } = await this.#require(itemId);
-    throw new MeshError("MESH_DECIDED", `${itemId} was ${state} by ${decidedBy}`);
+    throw new MeshError(
+      "MESH_DECIDED",
+      `${itemId} is already decided: it was ${state} by ${decidedBy}`,
+    );
   }
 
   async #require(itemId: string): Promise<InboxItem> {
