@@ -9,7 +9,10 @@ import type { SupervisionTree, SupervisionTreeParts } from "./supervision-tree.t
 
 /** The answer to a {@link RestartRequest}. */
 export interface RestartReply {
+  /** Includes those that have `failed`. */
   readonly restarted: number;
+  /** The agents whose start has failed, and the first of them. Absent if there are none. */
+  readonly failed?: { readonly count: number; readonly agent: number; readonly error: string };
   /** Absent where no states are stored. */
   readonly statesReset?: number;
   /** This worker has no copies under the id that was to be restored. */
@@ -73,7 +76,7 @@ export function operatorRestarts(
       roles.restoreOwnLead(cluster);
   }
 
-  /** Returns a promise if some agents start asynchronously. A failed start is left to the supervisor. */
+  /** Returns a promise if some agents start asynchronously. A failed start is reported, and left to the supervisor. */
   return function execute(request: RestartRequest): RestartReply | Promise<RestartReply> {
     const { view } = thread;
     const { journal } = hooks;
@@ -85,6 +88,14 @@ export function operatorRestarts(
       verb === "restart-keeping-state" ? undefined : getOrCreate(resets, resetId, () => new Map());
     const waits: (Promise<void> | undefined)[] = [];
     let statesReset = 0;
+    const restarted = new Set<number>();
+    let failed: RestartReply["failed"];
+    const onStartFailure = (agent: number, error: string): void => {
+      // Only once, although its supervisor may try again while others still start.
+      if (restarted.delete(agent))
+        failed = { agent, error, ...failed, count: (failed?.count ?? 0) + 1 };
+    };
+    supervisionTree.startFailureListeners.add(onStartFailure);
     for (let agent = from; agent < to; agent++) {
       if (view.registry.state[agent] === VACANT_SLOT || earlier?.has(agent) === false) continue;
       // A named agent is reset only by its name: which ones are active in a sector is a matter of chance.
@@ -95,13 +106,19 @@ export function operatorRestarts(
       if (!isNamed) supervisionTree.reportOpenTurn(agent, "an operator restarts it");
       supervisionTree.clearFailures(agent);
       contextIntegrity.forget(agent);
+      restarted.add(agent);
       waits.push(lifecycle.restart(agent, verb === "restart" && !isNamed ? "reset" : "keep"));
     }
-    const reply = { restarted: waits.length, ...(journal !== undefined && { statesReset }) };
+    const counts = { restarted: waits.length, ...(journal !== undefined && { statesReset }) };
+    const stopListening = (): unknown =>
+      supervisionTree.startFailureListeners.delete(onStartFailure);
+    const reply = (): RestartReply => ({ ...counts, ...(failed && { failed }) });
     evict();
     if (earlier === undefined) endAdoptions(from, to);
     else if (journal !== undefined)
       waits.push(new Promise((resolve, reject) => journal.onDisk(resolve, reject)));
-    return waits.some(Boolean) ? Promise.all(waits).then(() => reply) : reply;
+    if (waits.some(Boolean)) return Promise.all(waits).finally(stopListening).then(reply);
+    stopListening();
+    return reply();
   };
 }

@@ -82,6 +82,8 @@ export class SupervisionTree implements SupervisorHooks {
   /** Incidents to report once no agent waits for a turn, so that answers go out before reports. */
   #unreported: WorkerIncident[] = [];
   #failedRestores = 0;
+  /** Each is called with an agent whose `init` or `restore` has failed, and the error's text. */
+  readonly startFailureListeners: Set<(agent: number, error: string) => void> = new Set();
 
   constructor(parts: SupervisionTreeParts) {
     this.#parts = parts;
@@ -111,7 +113,9 @@ export class SupervisionTree implements SupervisorHooks {
       ...defined({ message }),
       ...(isStarting && cell.parent < 0 && { isStartFailure: true }),
     };
-    this.#end(cell, "failed", summaryOf(exception).slice(0, MAX_ERROR_TEXT), error, thrown);
+    const text = summaryOf(exception).slice(0, MAX_ERROR_TEXT);
+    if (isStarting) for (const listener of this.startFailureListeners) listener(cell.self, text);
+    this.#end(cell, "failed", text, error, thrown);
   }
 
   /** Reports an error outside any turn, which is no agent's failure; `skipped` more were not reported. */
@@ -156,6 +160,7 @@ export class SupervisionTree implements SupervisorHooks {
         "restore failed: the agent is stopped and its snapshot is kept",
       );
     }
+    for (const listener of this.startFailureListeners) listener(cell.self, text);
     this.#report(cell.self, text, "keep-state", 0, { exception });
   }
 

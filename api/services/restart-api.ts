@@ -24,7 +24,10 @@ export interface RestartOptions {
 
 /** What `mesh.restart` did. */
 export interface RestartResult {
+  /** The agents that have started again. */
   readonly restarted: number;
+  /** The agents whose `init` or `restore` has failed: their number, and one of them with its error. Absent if there are none. */
+  readonly failed?: { readonly count: number; readonly address: string; readonly error: string };
   /** Stored states that were deleted, or replaced by `restore`. Absent in a mesh without a `dataDir`. */
   readonly statesReset?: number;
   /** Pass it as {@link RestartOptions.restore} to bring those states back. Absent when there were none. */

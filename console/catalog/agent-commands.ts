@@ -16,6 +16,7 @@ import { isNameIn } from "../command/named-call.ts";
 import { choiceOption, countOption, flagOption, textOption } from "../command/parameters.ts";
 import { choice, text } from "../command/values.ts";
 import { freezeFinder, freezesOf } from "../reports/barriers.ts";
+import { describeFailedStarts } from "../reports/failed-starts.ts";
 import { type InspectionReport, renderInspection } from "../reports/inspection.ts";
 import { renderSilence, silenceOfListing } from "../reports/silent-nodes.ts";
 import { renderSkipped } from "../reports/skipped-agents.ts";
@@ -294,12 +295,16 @@ export const restartCommand: MeshCommand = meshCommand({
       statesLost,
       resetId,
       isRemote,
+      failed,
     } = result;
-    const done = present([
-      `${address}: ${style.green(`${formatCount(restarted, "agent")} restarted`)}`,
+    const outcome = present([
+      (failed === undefined || restarted > 0) &&
+        style.green(`${formatCount(restarted, "agent")} restarted`),
+      failed !== undefined && style.red(describeFailedStarts(failed, address)),
       statesLost !== undefined &&
         style.yellow(`the state of ${formatCount(statesLost, "agent")} ${NO_SNAPSHOT} is lost`),
-    ]).join(", ");
+    ]);
+    const done = `${address}: ${outcome.join(", ")}`;
     if (isRemote)
       return `${done} in the mesh only. This cannot restart a device or service itself; heal ${typedAddress(address)} runs the restart command of a service that is down`;
     if (statesRestored !== undefined)
@@ -311,7 +316,8 @@ export const restartCommand: MeshCommand = meshCommand({
     const reset = style.yellow(`${formatCount(statesReset, "stored state")} reset`);
     return `${done}, ${reset}\nTo reverse that: undo, or restart ${typedAddress(address)} --restore ${resetId}`;
   },
-  changed: ({ restarted }) => restarted > 0,
+  changed: ({ restarted, failed }) => restarted > 0 || failed !== undefined,
+  failed: ({ failed }) => failed !== undefined,
   inverse: ({ address }, { resetId }) =>
     resetId === undefined ? undefined : { command: "restart", args: { address, restore: resetId } },
 });

@@ -1,6 +1,7 @@
 import { resolve } from "../../actors/cell/resolve.ts";
 import type { StatusReader } from "../../actors/inspection/status.ts";
 import { REQUEST_MS } from "../../actors/messaging/control-sender.ts";
+import { addressIn } from "../../actors/thread/addresses.ts";
 import type { InspectReply } from "../../actors/thread/control-requests.ts";
 import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { Inspection } from "../../api/mesh/inspection-api.ts";
@@ -158,6 +159,7 @@ export class AdminActions {
     const resetId = `reset-${Math.round(thread.ports.clock.nowMs()).toString(36)}-${++this.#restarts}`;
     let restarted = 0;
     let statesReset: number | undefined;
+    let failed: RestartResult["failed"];
     const unknown = new Set<string>();
     for (const range of selectRange(thread.view.topology, address)) {
       const request = { ...order, ...range, resetId };
@@ -173,6 +175,11 @@ export class AdminActions {
       }
       if (reply.isUnknown) unknown.add(status.workerOf(range.from));
       restarted += reply.restarted;
+      if (reply.failed !== undefined) {
+        const { agent, error, count } = reply.failed;
+        const first = failed ?? { address: addressIn(thread.view, agent), error, count: 0 };
+        failed = { ...first, count: first.count + count };
+      }
       if (reply.statesReset !== undefined) statesReset = (statesReset ?? 0) + reply.statesReset;
     }
     if (unknown.size > 0) {
@@ -183,7 +190,8 @@ export class AdminActions {
       );
     }
     return {
-      restarted,
+      restarted: restarted - (failed?.count ?? 0),
+      ...(failed && { failed }),
       ...(statesReset !== undefined && { statesReset }),
       ...((statesReset ?? 0) > 0 && { resetId }),
       ...(order.verb === "undo-restart" && { statesRestored: restarted }),
