@@ -39,6 +39,7 @@ import { formatDay, formatDuration, formatMoment, formatNumber } from "../termin
 import type { Style } from "../terminal/style.ts";
 import { type Fact, facts, tableOf, withTotal } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
+import { wholeValue } from "../terminal/whole-value.ts";
 
 const ACTIONS = ["list", "show", "resolve", "verify"] as const;
 /** Maximum of `--last`, ms. */
@@ -101,7 +102,8 @@ export const conflictsCommand: MeshCommand = meshCommand({
     "Without a running mesh, list, show and verify read the --data directory, or the store named by MESH_STORE. " +
     "verify detects entries that were changed, truncated or added by anyone but the log's signer. Save the head " +
     "that it prints somewhere else, pass it back with --head, and pin the signer with --signer. Exit code 1 if " +
-    "verification fails, or if resolve leaves the conflict to a person.",
+    "verification fails, or if resolve leaves the conflict to a person. A person's decision is final: resolve " +
+    "refuses a second one, unless --method human_review has asked for a new review.",
   parameters: PARAMETERS,
   examples: [
     "conflicts --state review --priority 4",
@@ -258,8 +260,7 @@ function renderConflict(conflict: ConflictHistory, style: Style): string {
 
 function pairsOf(record: ConflictRecord, state: string): Fact[] {
   const { priority, dueMs, source, operationId, missing, contextHash } = record;
-  const shown = (value: unknown): string =>
-    value === undefined ? "–" : escapeControls(briefly(value));
+  const shown = (value: unknown): string => (value === undefined ? "–" : wholeValue(value));
   return [
     ["conflict", record.conflictId],
     ["state", state],

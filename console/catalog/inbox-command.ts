@@ -2,7 +2,7 @@
 
 import type { HumanInbox, InboxItem } from "../../api/services/conflict-api.ts";
 import { defined } from "../../coordination/primitives/values.ts";
-import { briefly, type MeshCommand, meshCommand } from "../command/command.ts";
+import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
   choiceArgument,
   flagOption,
@@ -16,6 +16,7 @@ import { formatDay, formatMoment } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 import { type Fact, facts, tableOf } from "../terminal/table.ts";
 import { escapeControls, escapeLines } from "../terminal/text-width.ts";
+import { wholeValue } from "../terminal/whole-value.ts";
 
 const ACTIONS = ["list", "show", "approve", "deny", "comment"] as const;
 
@@ -92,7 +93,7 @@ function renderOutcome(outcome: Outcome, style: Style): string {
     ["since", formatDay(item.openedMs)],
     ["deadline", deadlineOf(item)],
     ["text", escapeLines(item.text, "")],
-    ["about", escapeControls(briefly(item.about))],
+    ["about", wholeValue(item.about)],
   ];
   for (const { atMs, by, text: said } of item.comments)
     pairs.push(["comment", `${formatMoment(atMs)} ${escapeControls(by)}: ${escapeLines(said)}`]);

@@ -1,5 +1,7 @@
 /** Number formatting for display. */
 
+const SAMPLE_CHARACTERS = 120;
+
 const whole = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
 
 /** `29,847`; a dash for none. */
@@ -56,6 +58,12 @@ export function clockTime(ms: number, nowMs: number = ms): string {
   const time = moment.toLocaleTimeString("en-GB");
   if (moment.toDateString() === new Date(nowMs).toDateString()) return time;
   return `${moment.toLocaleDateString("en-GB", { day: "numeric", month: "short" })} ${time}`;
+}
+
+/** The beginning of a text, or of any other value's JSON. */
+export function sample(value: unknown): string {
+  const all = typeof value === "string" ? value : JSON.stringify(value);
+  return all.length > SAMPLE_CHARACTERS ? `${all.slice(0, SAMPLE_CHARACTERS)}…` : all;
 }
 
 /** `inbox` as `Inbox`. */

@@ -2,28 +2,16 @@
 
 import { radiusOf } from "../acts.ts";
 import { ask } from "../ask-dialog.ts";
-import {
-  button,
-  byId,
-  type Content,
-  commandLine,
-  element,
-  fill,
-  labelled,
-  note,
-  paragraph,
-} from "../dom.ts";
+import { button, byId, type Content, commandLine, element, fill, note, paragraph } from "../dom.ts";
 import { type DashboardSession, poll } from "../session.ts";
-import { capitalized, count } from "../words.ts";
+import { capitalized, count, sample } from "../words.ts";
 import { askResolve, type Conflict } from "./conflict-dialog.ts";
+import { askInbox, type InboxItem } from "./inbox-dialog.ts";
 
 const REFRESH_MS = 3_000;
 /** Rows at first, and the rows that "Show more" adds. */
 const FIRST_ROWS = 20;
 const MORE_ROWS = 100;
-const SAMPLE_CHARACTERS = 120;
-const REVIEW =
-  "Approval accepts the received value, and denial keeps the expected one. Under Conflicts, resolve shows both.";
 
 /** One row of any of the lists. */
 interface Entry {
@@ -51,14 +39,6 @@ type Source = (
   session: DashboardSession,
   refresh: () => unknown,
 ) => (limit: number) => Promise<Listing>;
-
-interface InboxItem {
-  readonly itemId: string;
-  readonly kind: string;
-  readonly text: string;
-  readonly about: unknown;
-  readonly overdue: boolean;
-}
 
 const PANELS: readonly { name: string; empty: string; source: Source }[] = [
   { name: "inbox", empty: "No pending approvals or questions.", source: inboxSource },
@@ -122,33 +102,22 @@ function row({ id, title, details, isUrgent, actions }: Entry): HTMLElement {
 }
 
 function inboxSource(session: DashboardSession, refresh: () => unknown): ReturnType<Source> {
-  const askAction = ({ itemId: id, kind, text }: InboxItem, action: string): void => {
-    const input = element("input", { type: "text", "aria-label": "comment" });
-    ask({
-      title: `${capitalized(action)}?`,
-      confirm: capitalized(action),
-      danger: action === "deny",
-      body: [
-        paragraph(text),
-        kind === "conflict-review" ? note("quiet", REVIEW) : undefined,
-        labelled("comment", input),
-        commandLine(`inbox ${action} ${id}`),
-      ],
-      act: () => {
-        const said = input.value.trim() !== "" && { comment: input.value };
-        return session.act("inbox", { action, id, ...said }).finally(refresh);
-      },
-    });
-  };
   const actions = session.may("inbox", "operate") ? ["approve", "deny", "comment"] : [];
   return async (limit) => {
     const { items } = await session.look<{ items: readonly InboxItem[] }>("inbox");
     const entries = items.slice(0, limit).map((item) => ({
       id: item.itemId,
       title: item.text,
-      details: [item.kind, item.overdue ? "overdue" : "", sample(item.about ?? "")],
+      details: [
+        item.kind,
+        item.overdue ? "overdue" : "",
+        item.comments.length > 0 ? `comments: ${count(item.comments.length)}` : "",
+        sample(item.about ?? ""),
+      ],
       isUrgent: item.overdue,
-      actions: Object.fromEntries(actions.map((action) => [action, () => askAction(item, action)])),
+      actions: Object.fromEntries(
+        actions.map((action) => [action, () => askInbox(session, item, action, refresh)]),
+      ),
     }));
     return { entries, total: items.length };
   };
@@ -236,9 +205,4 @@ function quarantineSource(session: DashboardSession, refresh: () => unknown): Re
       tool: mayDiscard && total > 1 ? button(`${all}…`, askAll) : undefined,
     };
   };
-}
-
-function sample(value: unknown): string {
-  const all = typeof value === "string" ? value : JSON.stringify(value);
-  return all.length > SAMPLE_CHARACTERS ? `${all.slice(0, SAMPLE_CHARACTERS)}…` : all;
 }
