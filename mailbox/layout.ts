@@ -81,7 +81,7 @@ export const CONTROL_CURRENT_SLOT = 36;
 export const CONTROL_BOOTED = 37;
 /** Duty cycles begun, modulo 2^32. With TURNS, it shows the watchdog whether the thread makes progress. */
 export const CONTROL_CYCLES = 38;
-/** Index + 1 of the agent whose suspended turn was last resumed by an answer or a timer. */
+/** Index + 1 of the agent whose suspended turn was last resumed by an answer or a timer. Only for its processor time. */
 export const CONTROL_RESUMED = 39;
 /** Number of the freeze for which the thread is paused; 0 while it runs. */
 export const CONTROL_FROZEN = 44;

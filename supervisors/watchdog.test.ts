@@ -59,7 +59,7 @@ test("a hung turn is reported at the first poll after its limit, counted from th
   to(501 + LIMIT_MS - 1);
   expect(hangs).toEqual([]);
   to(501 + LIMIT_MS + EVERY_MS - 1);
-  expect(hangs).toMatchObject([{ thread: 1, agent: 2, certain: true, sinceMs: 501 }]);
+  expect(hangs).toMatchObject([{ thread: 1, agent: 2, sinceMs: 501 }]);
 });
 
 test("the start time left by an earlier turn is not applied to a turn that recorded none", () => {

@@ -9,7 +9,6 @@ import {
   CONTROL_CURRENT,
   CONTROL_CYCLES,
   CONTROL_EPOCH,
-  CONTROL_RESUMED,
   CONTROL_SINCE_F64,
   CONTROL_STATE,
   CONTROL_SYSTEM_THREAD_ID,
@@ -24,10 +23,8 @@ import type { DebuggerPort } from "../platform/worker-stack.ts";
 /** A thread that makes no progress. */
 export interface Hang {
   readonly thread: number;
-  /** Index of the agent whose turn hangs; −1 when the thread hangs outside any turn. */
+  /** Index of the agent whose code hangs; −1 in a continuation or callback that is not traced. */
   readonly agent: number;
-  /** False when the thread hangs in an untraced continuation or callback, and `agent` is only the last one resumed. */
-  readonly certain: boolean;
   /** True when the thread hangs in the agent's `init`, during startup. */
   readonly starting: boolean;
   readonly sinceMs: number;
@@ -201,11 +198,9 @@ export class Watchdog {
     seen.movedMs = nowMs;
     seen.pausedMs = 0;
     delete seen.firstCoreWaitMs;
-    const running = runningAgentOf(control);
     this.#onHang({
       thread,
-      agent: running >= 0 ? running : Atomics.load(control, CONTROL_RESUMED) - 1,
-      certain: running >= 0,
+      agent: runningAgentOf(control),
       starting,
       sinceMs: current === 0 ? nowMs - stillMs : sinceMs,
       watchdogMs: this.#limitMs,

@@ -2,7 +2,6 @@ import type { Incidents } from "../actors/inspection/incidents.ts";
 import type { Outbox } from "../actors/sending/outbox.ts";
 import { addressIn } from "../actors/thread/addresses.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
-import type { ThreadView } from "../actors/thread/memory.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import { isUp, OFFLINE, QUARANTINED } from "../coordination/registry/agent-state.ts";
@@ -151,20 +150,22 @@ export class WorkerSupervisor implements PoolListener {
     });
   }
 
-  /** Reports the agent that blocks a thread, and replaces the worker. */
+  /**
+   * Reports the agent that blocks a thread, and replaces the worker. An open turn is no evidence, because any agent's
+   * callback may run while it waits. So an untraced hang names only the worker, whose successor traces the next.
+   */
   onHang(hang: Hang): void {
     const { thread, incidents, replace } = this.#ports;
     const nowMs = thread.ports.clock.nowMs();
-    const hungAgent = hungAgentOf(hang, thread.view);
-    const name = hungAgent < 0 ? "an unknown callback" : addressIn(thread.view, hungAgent);
-    const guess = hang.certain ? "" : " (inferred from its thread's last activity)";
+    const name =
+      hang.agent < 0 ? "a callback, or code after an await," : addressIn(thread.view, hang.agent);
     const where = hang.starting ? " in its init" : "";
-    const what = `${name} has not yielded for ${Math.round(nowMs - hang.sinceMs)} ms${where}${guess}`;
+    const what = `${name} has not yielded for ${Math.round(nowMs - hang.sinceMs)} ms${where}`;
     const advice = `(watchdogMs is ${hang.watchdogMs}: raise it, or await during long work)`;
     this.#reported.add(hang.thread);
     const worker = `worker-${hang.thread}`;
     const error = `${what}; ${worker} is replaced ${advice}`;
-    incidents.raise(nowMs, hungAgent < 0 ? worker : name, "replace-worker", error);
+    incidents.raise(nowMs, hang.agent < 0 ? worker : name, "replace-worker", error);
     replace(hang.thread, `${what} ${advice}`);
   }
 
@@ -185,20 +186,4 @@ export class WorkerSupervisor implements PoolListener {
     this.#reported.delete(threadId);
     this.#blame(threadId);
   }
-}
-
-/**
- * The agent whose turn hangs a thread, or −1 if unknown. An untraced continuation cannot be attributed with certainty.
- * It is blamed on the agent resumed last if that turn is still open, or else on the thread's only open turn.
- */
-function hungAgentOf(hang: Hang, { registry, placement }: ThreadView): number {
-  const { currentSinceMs } = registry;
-  if (hang.certain || (hang.agent >= 0 && currentSinceMs[hang.agent] > 0)) return hang.agent;
-  let only = -1;
-  for (let row = 0; row < placement.length; row++) {
-    if (placement[row] !== hang.thread || currentSinceMs[row] === 0) continue;
-    if (only >= 0) return -1;
-    only = row;
-  }
-  return only;
 }

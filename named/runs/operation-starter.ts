@@ -135,7 +135,6 @@ export class OperationStarter {
   #launch(wait: Wait, start: (wait: Wait) => unknown): void {
     const { history, entry } = wait;
     if (wait.deliver !== undefined || this.#run.departure !== undefined) return;
-    this.#run.noteResumed();
     if (this.#run.isRun) replaceLabel(this.#run.transaction, undefined, entry);
     // Start the operation before its entry is updated below, so that it sees the entry as the last attempt left it.
     new Promise((resolve) => resolve(withoutFetchWatch(start, wait))).then(

@@ -49,6 +49,34 @@ test("an agent that blocks after an await in a timer's turn is quarantined, and 
   expect(await call(mesh, "door/waiter", "ping")).toBe("here");
 });
 
+const BYSTANDER = `
+  import { setTimeout as sleep } from "node:timers/promises";
+  export const courier = {
+    init: () => ({}),
+    async receive(_, message, ctx) {
+      if (message === "resumed") await ctx.timers.sleep(1);
+      ctx.tell("door/parser", "parse");
+      await sleep(600_000);
+    },
+  };
+  export const parser = {
+    init: () => ({}),
+    receive() { setTimeout(() => { for (;;); }, 50); },
+  };`;
+
+test.each(["the only open turn", "resumed"])(
+  "a hang in a callback is not blamed on a waiting agent: %s",
+  async (message) => {
+    const { mesh } = await start(BYSTANDER, { courier: 1, parser: 1 });
+    mesh.tell("door/courier", message);
+    await until("the hang is found", () => mesh.incidents().length > 0, 100_000);
+    expect(mesh.incidents().at(-1)).toMatchObject({
+      subject: "worker-1",
+      error: expect.stringMatching(/^a callback, or code after an await, has not yielded/),
+    });
+  },
+);
+
 const SHARED_SOCKET = `
   import { EventEmitter } from "node:events";
   const bus = new EventEmitter();

@@ -221,12 +221,12 @@ describe("a worker that dies", () => {
 
 describe("a worker that hangs", () => {
   test.each([
-    ["in a turn", "hang"],
-    ["after an await", "hangAfterAwait"],
-    ["after a sleep", "hangAfterSleep"],
+    ["in a turn", "hang", VICTIM],
+    ["after an await", "hangAfterAwait", "worker-1"],
+    ["after a sleep", "hangAfterSleep", "worker-1"],
   ])(
     "%s: the watchdog names the agent, the others carry on, the message is quarantined",
-    async (_name, verb) => {
+    async (_name, verb, first) => {
       await using mesh = await start({ watchdogMs: 300, maxDeliveries: 2 });
       mesh.tell(NEIGHBOUR, { do: "note", id: 1 });
       await settled(mesh);
@@ -244,15 +244,14 @@ describe("a worker that hangs", () => {
       await gone;
       expect(answers).toBeGreaterThan(20);
       expect(await call(mesh, NEIGHBOUR, { do: "seen" })).toEqual([1, 2]);
+      // One incident per hang. Only the successor traces whose code runs after an await.
+      expect(mesh.incidents().map(({ subject }) => subject)).toEqual([VICTIM, first]);
       const named = mesh.incidents().filter(({ subject }) => subject === VICTIM);
-      expect(named).toHaveLength(2);
-      // One incident per hang: it names the agent and its worker.
-      expect(mesh.incidents()).toEqual(named);
       expect(named[0]).toMatchObject({
         decision: "replace-worker",
         error: expect.stringMatching(/has not yielded for \d+ ms.*; worker-1 is replaced/),
       });
-      expect((await mesh.inspect(VICTIM)).incidents).toHaveLength(2);
+      expect((await mesh.inspect(VICTIM)).incidents).toEqual(named);
       expect(mesh.deadLetters.list({ reason: "poison" })).toHaveLength(1);
       expect(mesh.status().restarts.workers).toBe(2);
       await settled(mesh);
