@@ -31,3 +31,9 @@ export function afterMicrotasks(then: () => void): void {
 export function microtasksDone(): Promise<void> {
   return new Promise(nextTick);
 }
+
+/** Like {@link systemLater}, but the timer does not keep the thread alive. */
+export const backgroundLater: Scheduler = (delayMs, act) => {
+  const timer = setTimeout(act, delayMs).unref();
+  return () => clearTimeout(timer);
+};

@@ -159,7 +159,7 @@ export function abandonLaters(cell: AgentCell, ending: string, error: MeshError)
     closeLater(later, "lost");
   }
   const text = `the agent was ${ending} with promises of later() open; ${LOST}`;
-  cell.log.warn({ count: all.length }, text);
+  cell.host.thread.ports.log.warn({ actor: cell.label, count: all.length }, text);
 }
 
 /** The same for the promises of a thread's dead predecessor. */

@@ -374,7 +374,12 @@ export class DeadLetterStore implements DeadLetters {
       this.#evicted = 0;
       this.#evictedReportMs = nowMs;
     }
-    if (nowMs - this.#windowSinceMs < WINDOW_MS) return;
+    if (nowMs - this.#windowSinceMs >= WINDOW_MS) this.closeWindow();
+  }
+
+  /** Reports the dead letters since the last summary. */
+  closeWindow(): void {
+    const nowMs = this.#host.nowMs();
     const counts = Object.fromEntries(
       Object.entries(this.#window).filter(([, count]) => count > 0),
     );

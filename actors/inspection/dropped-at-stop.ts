@@ -1,6 +1,6 @@
 import type { DroppedMessages } from "../../api/services/backlog-api.ts";
+import { mostAffected } from "../../platform/logging/repeat-limit.ts";
 import { addressIn } from "../thread/addresses.ts";
-import { mostAffected } from "../thread/drop-log.ts";
 import type { ThreadView } from "../thread/memory.ts";
 
 /** The messages that the mesh's stop has dropped; undefined if there are none. Call it once the workers have ended. */

@@ -10,8 +10,6 @@ import { withDates } from "../../platform/dates.ts";
 const KEPT = 5000;
 /** Addresses whose owner is known to have left. Beyond this, the oldest is dropped. */
 const MAX_LEFT = 10_000;
-/** Incidents logged individually per second; the rest are counted in one line. */
-const LINES_PER_SECOND = 200;
 
 /** Incidents in an inspection. */
 const INSPECTED = 20;
@@ -45,8 +43,6 @@ export class Incidents {
   count = 0;
   /** By address: {@link count} when its last owner left. */
   readonly #countsAtLeave = new Map<string, number>();
-  #secondMs = 0;
-  #lines = 0;
 
   constructor(topology: Topology, log: Log, clock: Clock, tell: (incident: Incident) => void) {
     this.#clock = clock;
@@ -95,20 +91,7 @@ export class Incidents {
     if (this.count > 0) setNewest(this.#countsAtLeave, address, this.count, MAX_LEFT);
   }
 
-  /** Rate-limited, so that a thousand simultaneous crashes do not cause a thousand blocking writes. */
   #write(incident: Incident): void {
-    const second = Math.floor(incident.atMs / 1000);
-    if (second !== this.#secondMs) {
-      if (this.#lines > LINES_PER_SECOND) {
-        this.#log.warn(
-          { more: this.#lines - LINES_PER_SECOND },
-          "more incidents in the same second; see `inspect`",
-        );
-      }
-      this.#secondMs = second;
-      this.#lines = 0;
-    }
-    if (++this.#lines > LINES_PER_SECOND) return;
     const { subject, error, decision, delayMs, exception } = incident;
     const fields = { subject, decision, delayMs, error, ...(exception && { exception }) };
     if (decision === "continue")

@@ -1,14 +1,16 @@
 /** `ctx.log`, which takes its arguments as pino does. */
+
 import { format } from "node:util";
 import type { AgentLog, Log } from "../../api/actor/ports.ts";
+import { withoutLimit } from "../../platform/logging/repeat-limit.ts";
 
-/** `log`, with an agent's name in every entry. */
+/** `log`, with an agent's name in every entry. Repeated entries are all written. */
 export function namedLog(log: Log, actor: string): AgentLog {
   const method =
     (level: keyof Log) =>
     (...given: unknown[]): void => {
       const [fields, text] = logLineOf(given);
-      log[level]({ actor, ...fields }, text);
+      withoutLimit(log)[level]({ actor, ...fields }, text);
     };
   return {
     debug: method("debug"),

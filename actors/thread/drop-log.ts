@@ -1,20 +1,15 @@
 import type { Log } from "../../api/actor/ports.ts";
+import { mostAffected } from "../../platform/logging/repeat-limit.ts";
 
 /** Least time between two warnings with the same text, ms. */
 const WARNING_MS = 60_000;
-/** Agents that are counted by name until the next warning, and those of them that it names. */
+/** Agents that are counted by name until the next warning. */
 const MAX_COUNTED = 1000;
-const MAX_NAMED = 5;
 
 /** What was dropped for one reason since its last warning. */
 interface Tally {
   count: number;
   readonly byAgent: Map<string, number>;
-}
-
-/** The agents with the highest counts, highest first. */
-export function mostAffected(counts: Iterable<readonly [string, number]>): Record<string, number> {
-  return Object.fromEntries([...counts].sort((a, b) => b[1] - a[1]).slice(0, MAX_NAMED));
 }
 
 /** Logs what may be dropped by the thousand: the first at once, and then a count each minute, so that the counts add up. */

@@ -221,7 +221,10 @@ function isTellOfHandler(type: number): boolean {
 
 function warn(cell: AgentCell, error: unknown, text: string): void {
   const exception = describeError(error);
-  cell.log.warn({ error: summaryOf(exception), exception }, text);
+  cell.host.thread.ports.log.warn(
+    { actor: cell.label, error: summaryOf(exception), exception },
+    text,
+  );
 }
 
 /** What a turn returns for the outcome of `later`, in an operation. An agent cannot return TRANSIT. */

@@ -21,8 +21,9 @@ import { traceContinuations } from "../../platform/continuation-tracer.ts";
 import { systemThreadId, threadProcessorMs } from "../../platform/core-waits.ts";
 import { shrinkHeap, usedHeapBytes } from "../../platform/heap.ts";
 import { createLog, type LogOptions } from "../../platform/logging/log.ts";
+import { limitRepeats } from "../../platform/logging/repeat-limit.ts";
 import { openTelemetry } from "../../platform/logging/telemetry.ts";
-import { afterMicrotasks } from "../../platform/scheduler.ts";
+import { afterMicrotasks, backgroundLater } from "../../platform/scheduler.ts";
 import { catchStrayErrors, crashThread } from "../../platform/stray-errors.ts";
 import type { Session } from "../../trust/lanes/trust-plan.ts";
 import type { Death } from "../dispatch/crash-recovery.ts";
@@ -134,7 +135,8 @@ function endThread(error: unknown): Promise<never> {
 async function serve(task: WorkerTask): Promise<WorkerEnd> {
   const { plan, thread, epoch } = task;
   const clock: Clock = systemClock;
-  const log = createLog({ ...task.log, thread: `worker-${thread}` });
+  const written = createLog({ ...task.log, thread: `worker-${thread}` });
+  const log = limitRepeats(written, backgroundLater);
   const view = viewMemory(plan, thread, epoch);
   const { control } = view;
   const random = seededRandom(plan.seed + thread * 7919 + epoch * 104_729);
@@ -173,7 +175,7 @@ async function serve(task: WorkerTask): Promise<WorkerEnd> {
     thread,
     topology: view.topology,
     clock,
-    log,
+    log: written,
     shared: plan.moduleMemory[place],
     roles: plan.moduleRoles?.[place],
     maxPayloadBytes: plan.maxPayloadBytes,
@@ -226,6 +228,7 @@ async function serve(task: WorkerTask): Promise<WorkerEnd> {
   await runDuty(dispatcher, isStopped);
   await stopWorker(dispatcher);
   versions.close();
+  log.flush();
   await flushOutput();
   task.lifeline.close();
   return { epoch };
