@@ -30,6 +30,8 @@ export class MemberRoster {
   readonly #slots = new Map<number, number>();
   /** By ref: the removals whose hooks are still running. */
   readonly #leaving = new Map<number, Promise<unknown>>();
+  /** The rows whose `add` has stored them, and has yet to succeed. */
+  readonly #unready = new Set<number>();
   /** The arguments of removed members, which their last hooks may read. */
   readonly #formerArgs = new WeakMap<AgentCell, Uint8Array>();
 
@@ -105,6 +107,7 @@ export class MemberRoster {
     const slots = checkpoints.keepRecords(
       rows.map((row, nth) => ({ agent: RECORD_SUBJECTS + row, bytes: records[nth] })),
     );
+    this.#unready.add(first);
     for (const [nth, row] of rows.entries()) {
       this.#slots.set(row, slots[nth]);
       thread.view.registry.bornAfter[row] = bornAfter;
@@ -118,8 +121,25 @@ export class MemberRoster {
     return this.#whenRunning(async () => {
       const agents = this.#isLead(row) ? this.#declaredRows(row) : [row];
       await Promise.all(agents.map((agent) => this.#startAgent(agent)));
+      this.#unready.delete(row);
+      for (const agent of agents) this.#saveFirstState(agent);
       return {};
     });
+  }
+
+  /** Otherwise each start until the member's first turn would repeat its `init`, with all that it sends. */
+  #saveFirstState(agent: number): void {
+    const { cells, checkpoints, thread } = this.#parts;
+    const cell = cells.cellOf(agent);
+    if (cell !== undefined && !checkpoints.has(agent)) checkpoints.takeWithCycle(cell);
+    thread.nudge();
+  }
+
+  /** Call when the mesh stops: deletes the members whose `add` is going to reject. */
+  dropUnready(): void {
+    const { freezeGate, cycle } = this.#parts.hooks;
+    if (freezeGate.isFrozen) return;
+    for (const row of this.#unready) void cycle.withoutCommit(() => this.#stop(row));
   }
 
   #startAgent(agent: number): Promise<void> {
@@ -172,6 +192,7 @@ export class MemberRoster {
       const { ref } = this.#memberAt(row) as Member;
       checkpoints.release(this.#slots.get(row) as number);
       this.#slots.delete(row);
+      this.#unready.delete(row);
       hooks.journal?.flush?.addRecord(row, encodeRemoved(ref));
     }
   }

@@ -33,7 +33,7 @@ export interface TreeMove {
   readonly renamed: readonly string[];
   /** By each stored group and `group/role` that `to` still has: its name there, in the same form. */
   readonly newNames: ReadonlyMap<string, string>;
-  /** The options of the groups and roles whose `max` is too small for their members, such as `tree.site`. */
+  /** Each `max` that is too small for the stored members, in words. */
   readonly crowded: readonly string[];
 }
 
@@ -95,7 +95,10 @@ export function planMove(from: Topology, to: Topology, renames: Renames = {}): T
         cluster,
         current.clustersOf[newGroup][nth],
       ]);
-      if (is.isLive && matched.length < clusters.length) crowded.add(`tree.${is.name}`);
+      if (is.isLive && matched.length < clusters.length)
+        crowded.add(
+          `tree.${is.name}.max is ${is.clusters}, but ${clusters.length} members are stored`,
+        );
       for (const [cluster, newCluster] of matched)
         rows.set(from.leadBase + cluster, to.leadBase + newCluster);
       for (const [role, newRole] of roles) {
@@ -106,7 +109,9 @@ export function planMove(from: Topology, to: Topology, renames: Renames = {}): T
           const first = cluster * from.agentsPerCluster + place;
           const agents = agentsByKey(stored, was.roles[role], first);
           if (target.isLive && agents.length > target.count)
-            crowded.add(`tree.${is.name}.agents.${target.name}`);
+            crowded.add(
+              `tree.${is.name}.agents.${target.name}.max is ${target.count}, but ${stored.clusterNames[cluster]} has ${agents.length}`,
+            );
           for (const [row, nth] of matchKeys(agents, target))
             rows.set(row, newCluster * to.agentsPerCluster + newPlace + nth);
         }

@@ -2,6 +2,7 @@ import { reviveError } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Incident } from "../../api/services/incident-api.ts";
 import { ACTIVE, DEGRADED, isOver, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
+import { isLiveRow } from "../../coordination/topology/tree.ts";
 import { type Pause, realPause } from "../../platform/scheduler.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
 
@@ -42,7 +43,7 @@ export async function checkStarted(
   }
 }
 
-/** This node's agents, if none of them is running or has stopped itself; otherwise undefined. */
+/** This node's agents, if none of them is running, has stopped itself or is a member; otherwise undefined. */
 function downAgents({ view }: Dispatcher): number[] | undefined {
   const { registry, topology, placement } = view;
   const down: number[] = [];
@@ -51,6 +52,8 @@ function downAgents({ view }: Dispatcher): number[] | undefined {
     if (placement[agent] === 0 || state === VACANT_SLOT) continue;
     if (state === ACTIVE || state === DEGRADED || registry.stoppedItself[agent] === 1)
       return undefined;
+    // Only a running mesh can remove a member that does not start.
+    if (isLiveRow(topology.tree, agent)) return undefined;
     down.push(agent);
   }
   return down.length === 0 ? undefined : down;

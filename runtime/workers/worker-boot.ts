@@ -48,6 +48,7 @@ export async function stopWorker(dispatcher: Dispatcher): Promise<void> {
   const { control } = dispatcher.view;
   Atomics.store(control, CONTROL_STATE, ThreadState.STOPPING);
   dispatcher.thread.refreshClock();
+  dispatcher.lifecycle.roster.dropUnready();
   await dispatcher.journal?.flushAll();
   await dispatcher.lifecycle.stopper.stopAll();
   dispatcher.supervisionTree.report();

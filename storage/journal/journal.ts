@@ -181,6 +181,11 @@ export class MeshJournal implements Journal {
   /** True if the mesh starts from a cut that did not come from this journal. */
   readonly #inherits: boolean;
   /** That cut's dead letters. With several nodes this is empty: one node takes them once it has been chosen. */
+  /**
+   * Whether the tree is written at once, and not with the first state. The next start needs the refs of a cut, and the agents
+   * that a release may turn into members.
+   */
+  readonly #recordsTree: boolean;
   #inheritedLetters: readonly CutDeadLetter[] = [];
   readonly #lastMemberRef: number | undefined;
   #worker: Worker | undefined;
@@ -261,6 +266,11 @@ export class MeshJournal implements Journal {
     this.#threads = settings.workers + 1;
     const { id, run } = this.#mesh;
     this.#inherits = this.cut === undefined && options.from !== undefined;
+    const isFirstTree =
+      this.#recovered?.mesh === undefined &&
+      settings.topology.tree !== undefined &&
+      options.nodes === undefined;
+    this.#recordsTree = isFirstTree || (this.#inherits && this.refs !== undefined);
     if (options.nodes === undefined) this.#inheritedLetters = options.from?.deadLetters ?? [];
     this.#lastMemberRef = options.from?.members?.lastRef;
     const ringBytes = journalRingBytes(settings);
@@ -335,8 +345,8 @@ export class MeshJournal implements Journal {
         ]
       : this.#droppedRows.map(endedEntry);
     this.events = [];
-    // Any entry has the table of refs written, which a store that was filled from the cut needs too.
-    if (this.#inherits && this.refs !== undefined) inherited.unshift(endedEntry(0));
+    // Any entry has the tree written.
+    if (this.#recordsTree) inherited.unshift(endedEntry(0));
     this.#inheritedLetters = [];
     const { run, ...mesh } = this.#mesh;
     const task: JournalTask = {

@@ -89,7 +89,7 @@ export function moveCut(stored: Cut, { to: wanted, changes, nameOf }: MoveTarget
     throw refusedMove(
       from,
       to,
-      `${move.crowded[0]}.max is below the number of its stored members or agents. Raise it, or remove some with the previous tree first`,
+      `${move.crowded[0]}. Raise it, or remove some with the previous tree first`,
     );
   const sends = cut.belongings.filter((each): each is SentResource => each.kind === "sent");
   if (cut.gathers.length > 0 || sends.some(({ agent }) => isNamedRow(from, agent)))

@@ -88,24 +88,40 @@ export class MemberChanges {
 
   /** Lets a member work on its earlier messages, stops it, and deletes it. */
   async vacate(row: number): Promise<void> {
-    await Promise.all(this.#agentsAt(row).map((agent) => this.#drain(agent)));
+    const { handled } = this.#ports.thread.view.registry;
+    const agents = this.#agentsAt(row);
+    const leftMs = this.#countdown(MAX_DRAIN_MS);
+    const turns = (): number => agents.reduce((sum, agent) => sum + handled[agent], 0);
+    // An agent's earlier messages may give work to another of its cluster, so repeat until only probes are left.
+    for (let isQuiet = false; !isQuiet;) {
+      const before = turns();
+      const probes = await Promise.all(agents.map((agent) => this.#drain(agent, leftMs)));
+      const others = turns() - before - probes.reduce((sum, count) => sum + count, 0);
+      isQuiet = agents.length === 1 || others <= 0 || leftMs() <= 0;
+    }
     await this.#dismiss(row);
   }
 
-  async #drain(agent: number): Promise<void> {
+  /** Resolves with the number of probes that the agent has answered. */
+  async #drain(agent: number, leftMs: () => number): Promise<number> {
     const { thread, requests, later } = this.#ports;
     const { registry, openLaters } = thread.view;
-    const leftMs = this.#countdown(MAX_DRAIN_MS);
+    let probes = 0;
     const mayWait = (): boolean =>
       leftMs() > 0 && !this.#ports.isHalted() && !isOver(registry.state[agent]);
     const isIdle = (): boolean => registry.queueDepth[agent] + registry.currentSinceMs[agent] === 0;
     // A probe is answered after the earlier messages of its priority, and after all of a higher one. Under load it may be shed.
     for (const priority of [1, 0] as const)
-      while (mayWait() && !(await requests.probe(agent, leftMs(), priority))) {
+      while (mayWait()) {
+        if (await requests.probe(agent, leftMs(), priority)) {
+          probes++;
+          break;
+        }
         await pauseOn(later, POLL_MS);
         if (isIdle()) break;
       }
     while (openLaters[agent] > 0 && mayWait()) await pauseOn(later, POLL_MS);
+    return probes;
   }
 
   /** Returns what says how much of `ms` is left. It starts again while the mesh is paused. */

@@ -75,7 +75,7 @@ export class Membership {
       const endMs = this.#nowMs + MAX_PLACE_WAIT_MS;
       for (;;) {
         const live = livePartOf(this.#tree, part);
-        const closing = head === undefined ? undefined : this.#removalOf(live.index);
+        const closing = head === undefined ? undefined : this.#removalAround(live.index, own);
         if (closing !== undefined) {
           await closing;
           continue;
@@ -170,6 +170,12 @@ export class Membership {
     ).finally(() => this.#leaving.get(row) === removal && this.#leaving.delete(row));
     this.#leaving.set(row, removal);
     return this.#within(row, removal);
+  }
+
+  /** The removal of a cluster, or else of the one in which a member has the name `own`, if it has begun. */
+  #removalAround(cluster: number, own: string): Promise<void> | undefined {
+    const holders = this.#table.rowsOfName(own).map((row) => clusterOf(this.#topology, row));
+    return [cluster, ...holders].map((each) => this.#removalOf(each)).find(Boolean);
   }
 
   /** The removal of a cluster, if it has begun. */

@@ -499,7 +499,7 @@ describe("a release", () => {
   });
 
   test.each([
-    [{ max: 1, agents: SITES.site.agents }, "tree.site.max is below"],
+    [{ max: 1, agents: SITES.site.agents }, "tree.site.max is 1, but 2 members"],
     [{ max: 2, agents: { hub: 1 } }, 'treeChanges: { removed: ["sensor"] }'],
   ])("is refused if members would have no place in %j", async (site, text) => {
     const { mesh, ask } = await fleet();
@@ -513,7 +513,7 @@ describe("a release", () => {
     await mesh.add("site-rome/sensor", "B");
     const tree = { site: { max: 2, agents: { hub: 1, sensor: { max: 1 } } } };
     await expect(mesh.redeploy({ tree, treeChanges: { removed: ["sensor"] } })).rejects.toThrow(
-      "tree.site.agents.sensor.max is below",
+      "tree.site.agents.sensor.max is 1, but site-rome has 2",
     );
   });
 

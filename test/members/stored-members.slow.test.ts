@@ -1,6 +1,7 @@
 // Members on real threads and a real disk.
 
 import { execFileSync, spawnSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
@@ -183,4 +184,72 @@ test("several nodes refuse max", async () => {
   await expect(start(undefined, { nodes: { join: "nats://127.0.0.1:1" } })).rejects.toThrow(
     "a tree with max runs on a single node",
   );
+});
+
+test("declared agents become members, also if none has stored a state", async () => {
+  const dataDir = temporaryDirectory();
+  await (await start(dataDir, { tree: { site: { agents: { sensor: ["a", "b"] } } } })).stop();
+  await using mesh = await start(dataDir, { tree: { site: { agents: { sensor: { max: 5 } } } } });
+  expect(namesOf(mesh)).toEqual(["site/sensor-a", "site/sensor-b"]);
+});
+
+test("a site's earlier messages may give work to its other agents before it is removed", async () => {
+  await using mesh = await start(temporaryDirectory());
+  let alarms = 0;
+  mesh.on("emit", () => void alarms++);
+  await mesh.add("site", "oslo");
+  await mesh.add("site-oslo/sensor", "A");
+  const alarm = { workMs: 20, alarm: true };
+  for (let n = 0; n < 10; n++)
+    mesh.tell("sensor-A", { workMs: 5, pass: "site-oslo/hub", message: alarm });
+  await mesh.remove("site-oslo");
+  expect(mesh.deadLetters.list()).toEqual([]);
+  await until("every alarm", () => alarms === 10);
+});
+
+test("a key is free for an add that follows the removal of its site", async () => {
+  await using mesh = await start(temporaryDirectory());
+  for (const site of ["oslo", "rome"]) await mesh.add("site", site);
+  await mesh.add("site-oslo/sensor", "A");
+  await Promise.all([mesh.remove("site-oslo"), mesh.add("site-rome/sensor", "A")]);
+  expect(namesOf(mesh)).toEqual(["site-rome/hub", "site-rome/sensor-A"]);
+});
+
+test("a member's init runs once, also if it has had no turn before a restart", async () => {
+  const dataDir = temporaryDirectory();
+  {
+    await using mesh = await start(dataDir);
+    await mesh.add("site", "oslo");
+    await mesh.add("site-oslo/sensor", "A", { greets: "site-oslo/hub" });
+  }
+  await using mesh = await start(dataDir);
+  await read(mesh, "sensor-A");
+  expect((await read(mesh, "site-oslo/hub")).seen).toEqual(["hello"]);
+});
+
+const ONLY_SENSORS = { tree: { site: { agents: { sensor: { max: 2 } } } } };
+
+test("an add that a stop cuts off leaves no member", async () => {
+  const dataDir = temporaryDirectory();
+  const first = await start(dataDir, ONLY_SENSORS);
+  const adding = first.add("site/sensor", "A", { initMs: 50_000 }).catch((error) => error);
+  await until("the member's start", () => namesOf(first).length === 1);
+  await first.stop({ deadlineMs: 100 });
+  expect(await adding).toMatchObject({ code: "MESH_STOPPED" });
+  await using mesh = await start(dataDir, ONLY_SENSORS);
+  expect(namesOf(mesh)).toEqual([]);
+});
+
+test("a mesh whose only member cannot start starts, so that it can be removed", async () => {
+  const dataDir = temporaryDirectory();
+  const breaksWith = join(temporaryDirectory(), "broken");
+  {
+    await using mesh = await start(dataDir, ONLY_SENSORS);
+    await mesh.add("site/sensor", "A", { breaksWith });
+    await mesh.restart("sensor-A", { keepState: false });
+  }
+  writeFileSync(breaksWith, "");
+  await using mesh = await start(dataDir, ONLY_SENSORS);
+  await until("its failure", () => mesh.incidents().some(({ isStartFailure }) => isStartFailure));
+  expect(await mesh.remove("sensor-A")).toBe(true);
 });
