@@ -46,8 +46,8 @@ export interface RoleQueries<Roles> {
    * Finds the agents of a role by their live states: fixed agents, members, and the children that run the export of that
    * name. It uses no index, and reads the states between turns. Each match has the fields of the query, and up to 16 others.
    *
-   * Iterating over it rejects with MESH_NO_ANSWER if a worker is blocked, and with InvalidOptionError for an unknown role
-   * or a field that no agent has.
+   * Iterating over it rejects with MESH_NO_ANSWER if a worker is blocked, with MESH_UNKNOWN_KIND for an unknown role, and
+   * with InvalidOptionError for a field that no agent has.
    *
    * @example
    * for await (const { address } of mesh.find("sensor", { status: "silent" })) console.log(address);

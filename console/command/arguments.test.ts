@@ -72,6 +72,7 @@ describe("the command table", () => {
       "attach",
       "dashboard",
       "browse",
+      "tap",
       "export",
       "import",
       "destroy",

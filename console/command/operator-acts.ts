@@ -60,7 +60,14 @@ const WORK: ReadonlySet<string> = new Set([
 /** Commands that affect no agent: they copy data, or run other commands that are counted separately. */
 const TOUCHLESS: ReadonlySet<string> = new Set(["backup", "diff", "fork", "undo"]);
 /** Read-only commands that show agents' data rather than statistics. */
-const READS: ReadonlySet<string> = new Set(["inspect", "browse", "find", "runs", "evidence"]);
+const READS: ReadonlySet<string> = new Set([
+  "inspect",
+  "browse",
+  "find",
+  "tap",
+  "runs",
+  "evidence",
+]);
 
 /**
  * Classifies a command with these arguments. Reads shared memory only. `isFirst` means that no operator is enrolled

@@ -10,8 +10,7 @@ import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import { parseWhere } from "../../named/queries/conditions.ts";
 import { checkedField } from "../../named/queries/fields.ts";
 import { FIND_RULES } from "../../named/queries/finder.ts";
-import { positionOf } from "../../named/queries/index-scan.ts";
-import type { Scalar } from "../../named/stores/ordered-keys.ts";
+import { MatchList } from "./match-list.ts";
 import type { InspectionParts } from "./parts.ts";
 
 const { user: _user, partial: _partial, ...SHARED_RULES } = FIND_RULES;
@@ -19,6 +18,9 @@ const RULES: typeof FIND_RULES = {
   ...SHARED_RULES,
   after: ["a match of the previous page", (value) => typeof Object(value).address === "string"],
 };
+
+/** The roles and fields that a worker has seen in a slice. */
+type Seen = Omit<SearchReply, "matches">;
 
 /** See `RoleQueries.find`. `kinds` are the names that an error offers besides the roles. */
 export async function* findInRole(
@@ -29,20 +31,19 @@ export async function* findInRole(
   options: RoleFindOptions = {},
 ): AsyncGenerator<RoleMatch, void, void> {
   checkOptions(options, RULES);
-  const { orderBy, after, limit = Number.POSITIVE_INFINITY } = options;
+  const { orderBy, after } = options;
   if (after !== undefined && orderBy === undefined)
     throw new InvalidOptionError("orderBy", orderBy, "a field, because after needs an order");
   const conditions = parseWhere(where);
   const fields = conditions.map(({ field }) => field);
   if (orderBy !== undefined) fields.push(checkedField("orderBy", orderBy));
   const query = { verb: "search-states", role, conditions, fields } as const;
-  const most = orderBy === undefined ? limit : Number.POSITIVE_INFINITY;
+  const list = new MatchList(options);
   const replies = await Promise.all(
-    sectorsByWorker(parts).map((sectors) => search(parts, { ...query, sectors }, most, options)),
+    sectorsByWorker(parts).map((sectors) => search(parts, { ...query, sectors }, list, options)),
   );
   checkNames(replies.flat(), kinds, role, fields);
-  const matches = replies.flat().flatMap((reply) => reply.matches);
-  yield* (orderBy === undefined ? matches : inOrder(matches, orderBy, options)).slice(0, limit);
+  for (const match of list.finish()) yield match;
 }
 
 /** The sectors of each local worker. Those on other nodes are asked one by one, because their workers are not known here. */
@@ -58,20 +59,20 @@ function sectorsByWorker({ thread: { view } }: InspectionParts): IndexRange[] {
   return ranges;
 }
 
-/** Asks one worker for slices, until it has no more, or has found `most` matches and every field. */
+/** Asks one worker for slices, until it has no more, or the list is full and every field was seen. Returns the rest of its replies. */
 async function search(
   { thread, requests }: InspectionParts,
   query: Omit<SearchRequest, "from">,
-  most: number,
+  list: MatchList,
   { timeoutMs = REQUEST_MS, signal }: RoleFindOptions,
-): Promise<SearchReply[]> {
+): Promise<Seen[]> {
   const target = coordinatorOf(thread.view.topology, query.sectors.from);
-  const replies: SearchReply[] = [];
+  const replies: Seen[] = [];
   const unseen = new Set(query.fields);
-  let count = 0;
   for (let from: number | undefined = 0; from !== undefined;) {
     signal?.throwIfAborted();
-    const reply = (await requests.ask(target, { ...query, from }, timeoutMs)) as
+    const conditions = [...query.conditions, ...list.conditions];
+    const reply = (await requests.ask(target, { ...query, conditions, from }, timeoutMs)) as
       | SearchReply
       | undefined;
     if (reply === undefined)
@@ -79,27 +80,27 @@ async function search(
         "MESH_NO_ANSWER",
         `the worker of ${sectorAddress(query.sectors.from)} did not search its agents within ${timeoutMs} ms; retry when it is back`,
       );
-    replies.push(reply);
-    count += reply.matches.length;
+    const { matches, ...seen } = reply;
+    list.add(matches);
+    replies.push(seen);
     for (const field of reply.present) unseen.delete(field);
-    from = count >= most && unseen.size === 0 ? undefined : reply.next;
+    from = list.isFull && unseen.size === 0 ? undefined : reply.next;
   }
   return replies;
 }
 
 /** A misspelt role or field would otherwise look like a query without matches. */
 function checkNames(
-  replies: readonly SearchReply[],
+  replies: readonly Seen[],
   kinds: readonly string[],
   role: string,
   fields: readonly string[],
 ): void {
   if (replies.every(({ roles }) => roles !== undefined)) {
     const known = [...new Set([...(replies[0].roles ?? []), ...kinds])].join(", ");
-    throw new InvalidOptionError(
-      "role",
-      role,
-      `a role or a kind (${known || "this mesh has none"})`,
+    throw new MeshError(
+      "MESH_UNKNOWN_KIND",
+      `find: there is no role or kind ${JSON.stringify(role)}; this mesh has ${known || "none"}`,
     );
   }
   const example = replies.find((reply) => reply.example !== undefined)?.example;
@@ -111,24 +112,4 @@ function checkNames(
     `a number, text, boolean or date in the state of some ${role} (${example.join(", ") || "such as a.b"}); ` +
       "give an optional field the value null in init",
   );
-}
-
-/** The matches beyond `after`, sorted. One whose field cannot be compared has no place in that order. */
-function inOrder(
-  matches: readonly RoleMatch[],
-  orderBy: string,
-  { reverse = false, after }: RoleFindOptions,
-): RoleMatch[] {
-  const positionIn = ({ address, fields }: RoleMatch): string =>
-    positionOf(
-      { key: address, fields: { [orderBy]: (fields?.[orderBy] ?? null) as Scalar } },
-      orderBy,
-    );
-  const start = after && positionIn(after);
-  return matches
-    .filter(({ fields }) => Object.hasOwn(fields, orderBy))
-    .map((match) => [positionIn(match), match] as const)
-    .filter(([at]) => start === undefined || (reverse ? at < start : at > start))
-    .sort(([a], [b]) => (a < b === reverse ? 1 : -1))
-    .map(([, match]) => match);
 }

@@ -40,7 +40,7 @@ export function searchStates(parts: SearchParts, request: SearchRequest): Search
   let [states, bytes] = [0, 0];
   for (const cell of cellsOfRole(parts, request)) {
     const isOverdue = ++states % STATES_A_READING === 0 && ports.clock.nowMs() > untilMs;
-    if (isOverdue || bytes > plan.maxPayloadBytes / 4)
+    if (isOverdue || bytes > plan.maxPayloadBytes / 2)
       return { matches, present: [...present], example, next: cell.self };
     // An agent whose `init` has not returned has no state.
     if (cell.state !== undefined) example ??= Object.keys(topFieldsOf(cell.state));
@@ -56,7 +56,7 @@ export function searchStates(parts: SearchParts, request: SearchRequest): Search
     const match = {
       address,
       key: keyOf(parts, cell),
-      fields: { ...topFieldsOf(cell.state), ...used },
+      fields: Object.assign(topFieldsOf(cell.state), used),
     };
     matches.push(match);
     bytes += sizeOf(match);

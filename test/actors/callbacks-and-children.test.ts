@@ -108,7 +108,7 @@ test("quarantined children give up their places to new ones, the oldest first", 
     await expect(mesh.ask(refs[i], {})).rejects.toThrow("broken");
   }
   expect((await mesh.inspect(refs[9])).impedance.operationalState).toBe("quarantined");
-  await expect(mesh.inspect(refs[6])).rejects.toThrow("a child that has not ended");
+  await expect(mesh.inspect(refs[6])).rejects.toThrow("a child or a member that has not ended");
   for (let i = 0; i < 3; i++) await mesh.ask(0, "spawn");
   await expect(mesh.ask(0, "spawn")).rejects.toMatchObject({ code: "MESH_SPAWN_LIMIT" });
 });

@@ -71,7 +71,7 @@ test("it reads nested fields and dates, and counts a missing field as null", asy
 
 test("a misspelt role, field or option is refused", async () => {
   const { find } = await fleet({ kinds: { room: defineKind({ state: () => ({}), actions: {} }) } });
-  await expect(find("sensr")).rejects.toThrow(/hub, sensor, probe, room.*sensr/);
+  await expect(find("sensr")).rejects.toThrow(/sensr.*hub, sensor, probe, room/);
   await expect(find("sensor", { stauts: "ok" })).rejects.toThrow(/status, celsius.*stauts/);
   await expect(find("sensor", { stauts: null }, { limit: 1 })).rejects.toThrow("stauts");
   await expect(find("sensor", { limits: 8 })).rejects.toThrow("limits");
@@ -100,6 +100,16 @@ test("a search in many slices finds each agent once", async () => {
   const found = [];
   for await (const { address } of mesh.find("sensor", { status: "ok" })) found.push(address);
   expect([found.length, new Set(found).size]).toEqual([3200, 3200]);
+  for (const [nth, name] of found.entries())
+    mesh.tell(name, { set: { celsius: (nth * 7) % 1000 } });
+  await mesh.settle();
+  for (const reverse of [false, true]) {
+    const [all, first] = [{}, { limit: 50 }].map((options) =>
+      Array.fromAsync(mesh.find("sensor", {}, { orderBy: "celsius", reverse, ...options })),
+    );
+    expect((await first)[0].fields.celsius).toBe(reverse ? 999 : 0);
+    expect(await first).toEqual((await all).slice(0, 50));
+  }
 });
 
 test("it works while the mesh is frozen, and rejects after an abort or a stop", async () => {

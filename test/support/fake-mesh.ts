@@ -3,6 +3,7 @@
 
 import {
   InvalidOptionError,
+  MeshError,
   UndeliverableError,
   UnknownActorError,
 } from "../../api/actor/errors.ts";
@@ -228,6 +229,10 @@ export class FakeMesh {
     const index = indexOfAddress(this.topology, address);
     if (index < 0) throw new UnknownActorError(address, "an address of this mesh");
     return index;
+  }
+
+  find(role: string): never {
+    throw new MeshError("MESH_UNKNOWN_KIND", `find: there is no role or kind ${role}`);
   }
 
   async inspect(address: string): Promise<Inspection> {
