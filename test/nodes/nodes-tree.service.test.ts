@@ -127,3 +127,37 @@ testWith("postgresql")(
   },
   180_000,
 );
+
+test("find and tap reach the agents of another node", async () => {
+  const server = await NatsServer.start();
+  onTestFinished(() => server.stop());
+  const start = async (name) => {
+    const nodes = {
+      join: server.url,
+      name,
+      expected: 2,
+      secret: "what the nodes of this test share",
+    };
+    const sites = { site: { clusters: 4, agents: { hub: 1, sensor: 2 } } };
+    const options = { agent: agentModule("inspected"), workers: 1, log: "silent" };
+    const mesh = await createMesh({ ...options, tree: sites, nodes });
+    onTestFinished(() => mesh.stop({ deadlineMs: 0 }));
+    return mesh;
+  };
+  const [mesh] = await Promise.all([start("a"), start("b")]);
+  const sites = [1, 2, 3, 4].map((site) => `site-${site}`);
+  const far = await until("a site on the other node", () =>
+    sites.find((site) => mesh.nodes.hostOf(`${site}/hub`) === "b"),
+  );
+  for (const site of sites) await call(mesh, `${site}/hub`, { spawn: "sensor", names: [site] });
+  const turns = await mesh.tap(`${far}/sensor-1`);
+  await call(mesh, `${far}/sensor-1`, { set: { celsius: 9 } });
+  expect((await turns.next()).value.changes).toEqual([
+    { field: "celsius", before: "4", after: "9" },
+  ]);
+  await turns.return();
+  expect(await Array.fromAsync(mesh.find("sensor"))).toHaveLength(12);
+  expect(await Array.fromAsync(mesh.find("sensor", { celsius: 9 }))).toMatchObject([
+    { address: `${far}/sensor-1` },
+  ]);
+}, 120_000);
