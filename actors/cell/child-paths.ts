@@ -1,14 +1,10 @@
 /** Finds a child by its path: the address of the fixed agent that it descends from, and its name, as in `office/reader/s1`. */
+
 import { UnknownActorError } from "../../api/actor/errors.ts";
-import {
-  NOT_STARTED,
-  OFFLINE,
-  QUARANTINED,
-  STARTING,
-  STOPPED,
-} from "../../coordination/registry/agent-state.ts";
-import { type Registry, rowsInUse } from "../../coordination/registry/registry.ts";
+import { OFFLINE, QUARANTINED, STARTING } from "../../coordination/registry/agent-state.ts";
+import type { Registry } from "../../coordination/registry/registry.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
+import { childRows } from "../inspection/census.ts";
 import { addressIn } from "../thread/addresses.ts";
 import type { ThreadView } from "../thread/memory.ts";
 
@@ -21,15 +17,11 @@ const MAX_LISTED = 12;
  * gives way to its replacement.
  */
 export function rowOfChildPath(view: ThreadView, path: string): number {
-  const { topology, registry, routes, childNames } = view;
+  const { topology, registry, childNames } = view;
   const slash = typeof path === "string" ? path.lastIndexOf("/") : -1;
   const home = slash < 0 ? -1 : indexOfAddress(topology, path.slice(0, slash));
   if (home < 0 || home >= topology.agents) return -1;
-  const children: number[] = [];
-  for (let row = topology.spawnBase, end = rowsInUse(registry); row < end; row++) {
-    const exists = registry.state[row] !== NOT_STARTED && registry.state[row] !== STOPPED;
-    if (exists && routes.homeOf(row) === home) children.push(row);
-  }
+  const children = childRows(view, (row) => row === home);
   const named = children.filter((row) => childNames.suffixOf(row) === path.slice(slash));
   if (named.length === 1) return named[0];
   const working = named.filter((row) => !hasFailed(registry, row));

@@ -5,7 +5,7 @@ import { totalDelayOf } from "../../coordination/registry/agent-impedance.ts";
 import { isBeating } from "../../coordination/registry/heartbeat.ts";
 import { clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
 import type { ThreadView } from "../thread/memory.ts";
-import { countAgents } from "./agent-counts.ts";
+import { countAgents } from "./census.ts";
 
 /** Sums the registry's columns by cluster or sector, on demand. */
 export function groupLoads(view: ThreadView, clock: Clock): Live["loads"] {

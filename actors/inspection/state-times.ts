@@ -1,4 +1,5 @@
 import { downReason } from "../../coordination/registry/agent-health.ts";
+import { rowsInUse } from "../../coordination/registry/registry.ts";
 import type { ThreadView } from "../thread/memory.ts";
 
 /** What a sample keeps of a row. Zero means that it has not been sampled. */
@@ -9,21 +10,24 @@ const DOWN = 2;
 export class StateTimes {
   readonly #view: ThreadView;
   readonly #states: Uint8Array;
-  /** For a named row: the hash of the name that was in it. */
+  /** For a named row: the hash of the name that was in it. For a child's row: the tag of that child. */
   readonly #hashes: Int32Array;
   readonly #sinceMs: Float64Array;
 
   constructor(view: ThreadView) {
-    const { agents } = view.topology;
+    const { rows } = view.topology;
     this.#view = view;
-    this.#states = new Uint8Array(agents);
-    this.#hashes = new Int32Array(agents);
-    this.#sinceMs = new Float64Array(agents);
+    this.#states = new Uint8Array(rows);
+    this.#hashes = new Int32Array(rows);
+    this.#sinceMs = new Float64Array(rows);
   }
 
   /** Notes the changes of all rows; call it about once a second. */
   sample(nowMs: number): void {
-    for (let row = 0; row < this.#states.length; row++) this.#note(row, nowMs);
+    const { topology, registry } = this.#view;
+    for (let row = 0; row < topology.agents; row++) this.#note(row, nowMs);
+    for (let row = topology.spawnBase, end = rowsInUse(registry); row < end; row++)
+      this.#note(row, nowMs);
   }
 
   /** Has the next agent in a row count from its own start. */
@@ -33,7 +37,6 @@ export class StateTimes {
 
   /** When a row's agent last went up or down, ms. A change that no sample has seen yet counts from `nowMs`. */
   sinceMs(row: number, nowMs: number): number {
-    if (row >= this.#states.length) return nowMs;
     this.#note(row, nowMs);
     return this.#sinceMs[row];
   }
@@ -42,7 +45,8 @@ export class StateTimes {
   #note(row: number, nowMs: number): void {
     const { registry, names } = this.#view;
     const state = downReason(registry, row) === undefined ? UP : DOWN;
-    const hash = names !== undefined && names.kindOf(row) >= 0 ? names.hashAt(row) : 0;
+    const hash =
+      names !== undefined && names.kindOf(row) >= 0 ? names.hashAt(row) : registry.childTag[row];
     if (state !== this.#states[row] || hash !== this.#hashes[row]) {
       this.#states[row] = state;
       this.#hashes[row] = hash;

@@ -8,6 +8,7 @@ import type {
 import type { Peers } from "../../api/mesh/peers.ts";
 import type { MeshStatus, WorkerStatus } from "../../api/mesh/status-api.ts";
 import type { Incident } from "../../api/services/incident-api.ts";
+import type { AgentCounts } from "../../api/services/live-api.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import {
   type AgentHealth,
@@ -57,7 +58,7 @@ import { toDateMs, withDates } from "../../platform/dates.ts";
 import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { MeshPlan, ThreadView } from "../thread/memory.ts";
-import { countAgents, countFailingSectors } from "./agent-counts.ts";
+import { countAgents, countFailingSectors } from "./census.ts";
 import { hasCrashed, restartsOf } from "./restarts.ts";
 import type { ProbedHealth, ServiceWatch } from "./service-watch.ts";
 import { StateTimes } from "./state-times.ts";
@@ -278,7 +279,7 @@ export class StatusReader {
       kind: kindOf(topology, index),
       worker: this.workerOf(index),
       impedance: this.#row(index, capabilities),
-      ...(index < topology.agents && this.troubleOf(index)),
+      ...((index < topology.agents || index >= topology.spawnBase) && this.troubleOf(index)),
       restarts: registry.restarts[index],
       generation: registry.generation[index],
       handled:
@@ -294,15 +295,26 @@ export class StatusReader {
 
   sectorSummary(sector: number): SectorSummary {
     const { sectors, topology } = this.#view;
-    return withDates(this.#clock, readSectorSummary(sectors, topology, sector), "lastUpdatedMs");
+    const summary = readSectorSummary(sectors, topology, sector);
+    const now = this.#countNow(sector, topology.agentsPerSector);
+    const counts = now && { totalAgents: now.total, activeAgents: now.active };
+    return withDates(this.#clock, { ...summary, ...counts }, "lastUpdatedMs");
+  }
+
+  /** The agents of the `nth` run of rows, in a tree with members. A summary would lack those added since its heartbeat. */
+  #countNow(nth: number, rows: number): AgentCounts | undefined {
+    const view = this.#view;
+    return view.topology.tree?.members && countAgents(view, nth * rows, (nth + 1) * rows);
   }
 
   /** A cluster's summary, with the names of named agents. */
   clusterSummary(cluster: number): ClusterSummary {
     const { clusters, topology } = this.#view;
+    const now = this.#countNow(cluster, topology.agentsPerCluster);
+    const counts = now && { agentCount: now.total, activeCount: now.active };
     const summary = withDates(
       this.#clock,
-      readClusterSummary(clusters, topology, cluster),
+      { ...readClusterSummary(clusters, topology, cluster), ...counts },
       "lastUpdatedMs",
     );
     if (summary.slowestAgent === null) return summary;
@@ -344,10 +356,11 @@ export class StatusReader {
     capabilities: CapabilityTable,
     candidates: Iterable<number>,
   ): readonly ListedAgent[] {
-    const { routes, registry } = this.#view;
+    const { routes, registry, topology } = this.#view;
     return this.#find(filter, capabilities, candidates).map((row) => ({
       ...this.#row(row, capabilities),
       ...this.healthOf(row),
+      ...(row >= topology.spawnBase && { childOf: addressIn(this.#view, routes.homeOf(row)) }),
       ...defined({
         restarts: restartsOf(registry, row) || undefined,
         childRestarts: registry.childRestarts[row] || undefined,

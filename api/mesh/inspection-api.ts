@@ -60,7 +60,7 @@ export interface AgentFilter {
   readonly capability?: string;
   /** `sector-7`, `sector-7/cluster-4`, or `lamp:*` for the active agents of a kind. */
   readonly within?: string;
-  /** Also lists the spawned children on this node, of the agents that `within` selects. Default false. */
+  /** Also lists the spawned children of the agents that `within` selects; `mesh.agents` only those on this node. Default false. */
   readonly children?: boolean;
   /** Slowest first, by latency plus queued work plus processing time. */
   readonly slow?: boolean;
@@ -69,7 +69,7 @@ export interface AgentFilter {
 }
 
 /** Which agents `mesh.listAgents` lists. */
-export interface AgentListFilter extends Omit<AgentFilter, "children"> {
+export interface AgentListFilter extends AgentFilter {
   /** Worst first: agents that are down, then those with an error in the last five minutes, then the slowest. */
   readonly worst?: boolean;
   /** Only agents that stand for a device, a service or an adapter's remote system. */
@@ -82,6 +82,8 @@ export interface AgentListFilter extends Omit<AgentFilter, "children"> {
 export interface ListedAgent extends AgentImpedance, AgentHealth {
   /** Whether operations and tasks are routed around it, for a reason other than a circuit breaker or a freeze. */
   readonly isAvoided: boolean;
+  /** For a spawned child: the fixed agent that it descends from. */
+  readonly childOf?: string;
   /** Its restarts, and those of its spawned descendants; absent if there are none. */
   readonly restarts?: number;
   /** The descendants' part of `restarts`; absent if there are none. */

@@ -343,6 +343,7 @@ export const INITIAL_CONFIG: SharedConfig = Object.freeze({
 /** One node's counts, which other nodes add to their own. */
 export type NodeCounts = Pick<
   MeshStatus,
+  | "children"
   | "heartbeats"
   | "messages"
   | "lost"

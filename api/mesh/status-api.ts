@@ -13,7 +13,10 @@ import type { TaskCounts } from "./task-api.ts";
 
 /** The status of a mesh, as the `status` command shows it. Read from shared memory, without involving agents. */
 export interface MeshStatus extends BacklogStatus {
+  /** The agents with a place in the topology. The operating mode and the availability follow from these alone. */
   readonly agents: AgentCounts;
+  /** The spawned children that have not stopped; absent if there are none. */
+  readonly children?: AgentCounts;
   readonly sectors: { readonly total: number; readonly healthy: number };
   /** Mean impedance score, on a scale of 0 to 1,000. */
   readonly meanImpedance: number;

@@ -75,7 +75,7 @@ export const inspectCommand: MeshCommand = meshCommand({
 /** `agents`: lists rows of the registry. */
 export const agentsCommand: MeshCommand = meshCommand({
   name: "agents",
-  help: "List agents with their registry data.",
+  help: "List agents and their spawned children, with their registry data.",
   parameters: {
     class: {
       schema: choice([...CLASS_OF_WORD.keys()]).optional(),
@@ -128,6 +128,8 @@ export const agentsCommand: MeshCommand = meshCommand({
     const filter = defined({ class: CLASS_OF_WORD.get(word ?? ""), state, capability, within });
     const rows = await listedRows(mesh, {
       ...filter,
+      // By restarts, a child counts in its ancestor's row.
+      children: restarts !== true,
       ...defined({ slow, worst, restarts, remote }),
       // The worst come first, so the limit cuts off none that match while others are listed.
       ...((args.down || args.failing) && { worst: true }),

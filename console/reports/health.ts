@@ -529,7 +529,8 @@ async function unresolvedLines(mesh: Mesh): Promise<readonly HealthLine[]> {
 
 /** An unreachable device or service is no churn: the mesh has not lost its agent, and another line reports it. */
 async function churnLine(mesh: Mesh, nowMs: number, unreachable: number): Promise<HealthLine> {
-  const { agents, restarts, uptimeMs } = mesh.status();
+  const { agents, children, restarts, uptimeMs } = mesh.status();
+  const quarantined = agents.quarantined + (children?.quarantined ?? 0);
   const offline = Math.max(0, agents.offline - unreachable);
   const besides = unreachable > 0 ? ` besides the ${formatNumber(unreachable)} unreachable` : "";
   const lastDay = mesh.incidents().filter(({ atMs }) => atMs > nowMs - DAY_MS);
@@ -543,16 +544,17 @@ async function churnLine(mesh: Mesh, nowMs: number, unreachable: number): Promis
   const servicesWithin = (ms: number): number =>
     ofServices.filter(({ atMs }) => atMs > nowMs - ms).length;
   const found =
-    `${formatNumber(offline)} offline${besides}, ${formatNumber(agents.quarantined)} quarantined; ` +
+    `${formatNumber(offline)} offline${besides}, ${formatNumber(quarantined)} quarantined; ` +
     `${formatNumber(restarted + servicesWithin(DAY_MS))} restarts in the last day, ` +
     `${formatNumber(restarts.agents + servicesWithin(uptimeMs))} since the start` +
     (outages.status === "rejected"
       ? ", without those of services, whose outages cannot be read"
       : "");
-  const fix = agents.quarantined > 0 ? "agents --state quarantined" : "agents --state offline";
+  const fix = quarantined > 0 ? "agents --state quarantined" : "agents --state offline";
+  // Children come and go with their work, so their share says nothing about availability.
   const lost = offline + agents.quarantined;
   if (lost > (1 - AVAILABLE) * agents.total) return checkLine("churn", "critical", found, fix);
-  return checkLine("churn", lost > 0 ? "attention" : "ok", found, fix);
+  return checkLine("churn", offline + quarantined > 0 ? "attention" : "ok", found, fix);
 }
 
 function workerLine(mesh: Mesh, nowMs: number): HealthLine {

@@ -19,6 +19,7 @@ import { roleFamilies, scheduleFamilies } from "./tree-metrics.ts";
 export const MAX_SECTORS = 1_000;
 /** Upper bounds of the arrival error buckets, ms. `Histogram.countsBelow` is exact for these values. */
 const ERROR_BOUNDS_MS = [1, 2.5, 5, 10, 25, 50, 100, 200, 400, 800, 1_600, 3_200, 6_400];
+const NO_CHILDREN = { total: 0, active: 0, degraded: 0, offline: 0, quarantined: 0 };
 const LEVELS = ["cluster", "sector", "global"] as const;
 const STATES = ["OPEN", "HALF_OPEN"] as const;
 
@@ -105,9 +106,11 @@ function nodeFamilies({ outage, connected, nodes, copied, unhosted }: NodesStatu
 function agentFamilies(status: StatusDocument): Families {
   const { agents, sectors } = status;
   const { total, ...states } = agents;
+  const { total: _, ...ofChildren } = status.children ?? NO_CHILDREN;
   return {
     mesh_agents_expected: ["Agents in the mesh.", total],
     mesh_agents: ["Agents by state; degraded ones are active as well.", labelled("state", states)],
+    mesh_children: ["Spawned children of this node, by state.", labelled("state", ofChildren)],
     mesh_sectors_expected: ["Sectors in the mesh.", sectors.total],
     mesh_sectors_healthy: ["Sectors with over 95 % active.", sectors.healthy],
     mesh_impedance_mean: ["Mean impedance, 0 to 1000.", status.meanImpedance],

@@ -10,13 +10,14 @@ import { delayOf } from "../terminal/row.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import { type Barrier, barrierLines, barriersOf, freezeFinder } from "./barriers.ts";
+import { childLines, childrenWithin, type PlaceChildren } from "./child-counts.ts";
 import { type Concern, concernLines, concernsOf, recommendationFor } from "./concerns.ts";
 import { renderSilence, type Silence, silenceOfListing } from "./silent-nodes.ts";
 
 const MAX_DOUBTFUL = 5;
 
 /** `status kind:*` and `status kind:key` as JSON prints them. */
-export interface NameReport extends Silence {
+export interface NameReport extends Silence, PlaceChildren {
   readonly target: string;
   /** The agents that are in memory, on any node. */
   readonly agents: { readonly total: number; readonly active: number; readonly avoided: number };
@@ -62,6 +63,7 @@ export async function nameReport(mesh: Mesh, target: string): Promise<NameReport
   return {
     target,
     agents: { total: rows.length, active: up.length, avoided },
+    ...(await childrenWithin(mesh, target)),
     frozen: rows.length - running.length,
     absent,
     ...(unreadable && { unreadable }),
@@ -106,6 +108,7 @@ export function renderNameReport(report: NameReport, style: Style): string {
   const lines = [
     title,
     `- ${formatNumber(agents.active)}/${formatNumber(agents.total)} agents active`,
+    ...childLines(report, style).map((line) => `- ${line}`),
   ];
   if (unreadable !== undefined)
     lines.push(
@@ -124,7 +127,12 @@ export function renderNameReport(report: NameReport, style: Style): string {
   lines.push(...barrierLines(report.barriers ?? [], style));
   const isWhole = agents.active === agents.total + absent && agents.avoided === 0 && !report.silent;
   if (recommendation !== null) lines.push(`Recommendation: ${recommendation}`);
-  else if (isWhole && unreadable === undefined && report.barriers === undefined)
+  else if (
+    isWhole &&
+    unreadable === undefined &&
+    report.barriers === undefined &&
+    !report.children?.quarantined
+  )
     lines.push(styleState("healthy", style));
   return renderSilence(lines.join("\n"), report, style);
 }

@@ -8,6 +8,7 @@ import { isAtOrBelow, withoutTreeName } from "../../coordination/topology/addres
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 import { type Barrier, barrierLines, barriersOf } from "./barriers.ts";
+import { childLines, type PlaceChildren } from "./child-counts.ts";
 import {
   type Concern,
   concernLines,
@@ -23,7 +24,7 @@ const SLIGHTLY = 1.1;
 const ELEVATED = 1.5;
 
 /** `status <target>` as JSON prints it. */
-export interface PlaceReport {
+export interface PlaceReport extends PlaceChildren {
   /** Address of the sector or cluster. */
   readonly target: string;
   readonly agents: {
@@ -205,6 +206,7 @@ export function renderPlace(report: PlaceReport, style: Style): string {
   const lines = [
     `${titleOf(report.target)} Status:`,
     `- ${formatNumber(agents.active)}/${formatNumber(agents.total)} agents active`,
+    ...childLines(report, style).map((line) => `- ${line}`),
     `- Mean impedance: ${formatNumber(report.meanImpedance)}ms${level}`,
     agents.quarantined === 0
       ? "- No agents in quarantine"
@@ -226,7 +228,7 @@ export function renderPlace(report: PlaceReport, style: Style): string {
   lines.push(...concernLines(report.concerns ?? [], style));
   lines.push(...barrierLines(barriers, style));
   if (report.recommendation !== null) lines.push(`Recommendation: ${report.recommendation}`);
-  else if (agents.active === agents.total && barriers.length === 0)
+  else if (agents.active === agents.total && barriers.length === 0 && !report.children?.quarantined)
     lines.push(styleState("healthy", style));
   return lines.join("\n");
 }

@@ -12,6 +12,7 @@ import {
   shortened,
 } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
+import { childLines } from "./child-counts.ts";
 import { type Concern, concernLines, recommendationFor } from "./concerns.ts";
 import { eventCountLine, eventDetailLines } from "./event-backlog.ts";
 import { type KindTable, kindLines } from "./kind-counts.ts";
@@ -88,6 +89,7 @@ export function renderStatus(status: StatusDocument, style: Style): string {
   const lines = [
     ...frozen.slice(0, 5),
     `Agents: ${agents.total === 0 ? "none active" : active}`,
+    ...childLines(status, style),
     ...kindLines(status.kinds, status.nodes !== undefined),
     `Sectors: ${formatNumber(sectors.healthy)}/${formatNumber(sectors.total)} healthy`,
     `Mean Impedance: ${formatNumber(status.meanImpedance)}ms`,

@@ -1,4 +1,4 @@
-import { countAgents } from "../../actors/inspection/agent-counts.ts";
+import { childRows } from "../../actors/inspection/census.ts";
 import type { StatusReader } from "../../actors/inspection/status.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
@@ -6,9 +6,8 @@ import { UnknownActorError } from "../../api/actor/errors.ts";
 import type { AgentFilter, AgentListFilter, ListedAgent } from "../../api/mesh/inspection-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
-import { NOT_STARTED, STOPPED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
+import { VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
 import type { CapabilityTable } from "../../coordination/registry/capability.ts";
-import { rowsInUse } from "../../coordination/registry/registry.ts";
 import type { ClusterSummary, SectorSummary } from "../../coordination/registry/summary.ts";
 import { findBestAgents } from "../../coordination/routing/routing.ts";
 import { indexOfAddress, sectorAddress } from "../../coordination/topology/address.ts";
@@ -38,15 +37,12 @@ export function meshReader(
     return rows.filter((row) => registry.state[row] !== VACANT_SLOT);
   }
 
-  /** The children that descend from the agents of a selection, and have not ended. */
-  function childrenIn(selection: string | undefined): number[] {
-    const homes = selection === undefined ? undefined : new Set(rowsOf(selection));
-    const children: number[] = [];
-    for (let row = topology.spawnBase, end = rowsInUse(registry); row < end; row++) {
-      const exists = registry.state[row] !== NOT_STARTED && registry.state[row] !== STOPPED;
-      if (exists && homes?.has(routes.homeOf(row)) !== false) children.push(row);
-    }
-    return children;
+  /** The rows that a filter can match. A child belongs to the selection of the fixed agent that it descends from. */
+  function candidatesOf({ within, capability, class: name, children }: AgentFilter): number[] {
+    const rows = [...rowsOf(within ?? capability ?? name)];
+    if (children !== true) return rows;
+    const homes = within === undefined ? undefined : new Set(rows);
+    return rows.concat(childRows(view, homes && ((row) => homes.has(row))));
   }
 
   /** In a tree with members, a cluster exists while it has a name, even without agents. */
@@ -57,28 +53,23 @@ export function meshReader(
     return clusters.agentCount[cluster] > 0 || clusters.lastUpdatedMs[cluster] === 0;
   }
 
-  /** The agents of the `nth` run of rows, in a tree with members. A summary would lack those added since its heartbeat. */
-  function countNow(nth: number, rows: number): { total: number; active: number } | undefined {
-    return topology.tree?.members && countAgents(view, nth * rows, (nth + 1) * rows);
-  }
-
   return {
     agents(filter: AgentFilter = {}): readonly AgentImpedance[] {
-      const rows = rowsOf(filter.within ?? filter.capability ?? filter.class);
-      const all = filter.children === true ? [...rows, ...childrenIn(filter.within)] : rows;
-      return statusReader.agents(filter, capabilities, all);
+      return statusReader.agents(filter, capabilities, candidatesOf(filter));
     },
 
     hasNamed: names !== undefined,
 
     list(filter: AgentListFilter, isWanted): readonly ListedAgent[] {
-      const all = [...rowsOf(filter.within ?? filter.capability ?? filter.class)];
+      const all = candidatesOf(filter);
       if (isWanted === undefined) return statusReader.listAgents(filter, capabilities, all);
       const wanted = Array.from({ length: topology.sectors }, (_, sector) =>
         [false, true].map((isNamed) => isWanted(sectorAddress(sector), isNamed)),
       );
       const rows = all.filter(
-        (row) => wanted[sectorOf(topology, row)][Number(isNamedRow(topology, row))],
+        (row) =>
+          row >= topology.spawnBase ||
+          wanted[sectorOf(topology, row)][Number(isNamedRow(topology, row))],
       );
       return statusReader.listAgents(filter, capabilities, rows);
     },
@@ -101,19 +92,13 @@ export function meshReader(
         { length: clustersPerSector },
         (_, i) => place * clustersPerSector + i,
       );
-      return all.filter(exists).map((cluster) => {
-        const summary = statusReader.clusterSummary(cluster);
-        const now = countNow(cluster, topology.agentsPerCluster);
-        return now ? { ...summary, agentCount: now.total, activeCount: now.active } : summary;
-      });
+      return all.filter(exists).map((cluster) => statusReader.clusterSummary(cluster));
     },
 
     sectors(): readonly SectorSummary[] {
-      return Array.from({ length: topology.sectors }, (_, sector) => {
-        const summary = statusReader.sectorSummary(sector);
-        const now = countNow(sector, topology.agentsPerSector);
-        return now ? { ...summary, totalAgents: now.total, activeAgents: now.active } : summary;
-      });
+      return Array.from({ length: topology.sectors }, (_, sector) =>
+        statusReader.sectorSummary(sector),
+      );
     },
 
     /** Addresses, best first. Throws InvalidOptionError when the mesh has no such capability. */

@@ -22,6 +22,7 @@ const AGENT_FILTER = {
   state: true,
   capability: "string",
   within: "string",
+  children: "boolean",
   slow: "boolean",
   limit: "number",
 } as const;
@@ -30,7 +31,7 @@ type MeshMethod =
   "agents" | "listAgents" | "browse" | "heal" | "freeze" | "reload" | "restart" | "stop";
 
 const OF_MESH: Readonly<Record<MeshMethod, OptionTable>> = {
-  agents: { ...AGENT_FILTER, children: "boolean" } satisfies TableAt<Mesh["agents"], 0>,
+  agents: AGENT_FILTER satisfies TableAt<Mesh["agents"], 0>,
   listAgents: {
     ...AGENT_FILTER,
     worst: "boolean",

@@ -1,15 +1,17 @@
 import {
+  countChildren,
   countExpectedInactive,
   countFreeNamedRows,
   countIsolated,
   countOutOfService,
-} from "../../actors/inspection/agent-counts.ts";
+} from "../../actors/inspection/census.ts";
 import type { DeadLetterStore } from "../../actors/inspection/dead-letters.ts";
 import type { Incidents } from "../../actors/inspection/incidents.ts";
 import type { StatusReader } from "../../actors/inspection/status.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { Peers } from "../../api/mesh/peers.ts";
 import type { MeshStatus } from "../../api/mesh/status-api.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import type { GlobalStats } from "../../coordination/registry/summary.ts";
 import type { NodeEndpoint } from "../../network/nodes/node-layer.ts";
 import type { KpiRecorder } from "../../operations/orchestrator/kpi-recorder.ts";
@@ -112,6 +114,7 @@ export function statusMonitor(main: StatusMonitorParts): StatusMonitor {
       return {
         ...status,
         ...stalls.status(clock.nowMs()),
+        ...defined({ children: countChildren(thread.view) }),
         mode: guards.modes.mode,
         ...(clockStep && { clockStep }),
         ...(isolatedAgents > 0 && { isolatedAgents }),

@@ -1,3 +1,4 @@
+import { childRows } from "../../actors/inspection/census.ts";
 import type { StatusReader } from "../../actors/inspection/status.ts";
 import { addressIn, isName, rowIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
@@ -61,6 +62,8 @@ export interface Diagnosis {
   readonly awaited: readonly number[];
   /** Clusters with work to do. */
   readonly sick: readonly AgentRange[];
+  /** The rows of the quarantined children. */
+  readonly children: readonly number[];
   /** Breakers to close: those at or below the scope, unless a threat holds them. */
   readonly circuits: readonly string[];
   /** Other breakers that keep operations and tasks from the scope. */
@@ -115,8 +118,8 @@ export function scopeOf({ view, plan }: ThreadContext, given: string): HealScope
   }
   const isMesh = WHOLE_MESH.has(target);
   const named = isMesh ? all : selectRange(topology, target);
-  if (named[0].from >= topology.agents)
-    throw new UnknownActorError(given, "auto, a sector, a cluster, an agent or a worker");
+  if (named[0].from >= topology.spawnBase && !childRows(view).includes(named[0].from))
+    throw new UnknownActorError(given, "a child that has not stopped");
   // Remote sectors are placed on thread 0 here, and are healed by their own node.
   const ranges = named.filter(({ from }) => placement[from] !== 0);
   if (!isMesh && ranges.length === 0)
@@ -143,11 +146,22 @@ export function diagnose(ports: ExaminationPorts, scope: HealScope): Diagnosis {
   }
   const away = new Set([...replace, ...awaited]);
   const sick: AgentRange[] = [];
-  for (const part of scope.ranges.flatMap((range) => splitAtClusters(view.topology, range))) {
+  const inScope = new Uint8Array(view.topology.rows);
+  for (const { from, to } of scope.ranges) inScope.fill(1, from, to);
+  const ofTopology = scope.ranges.filter(({ from }) => from < view.topology.agents);
+  for (const part of ofTopology.flatMap((range) => splitAtClusters(view.topology, range))) {
     const found = examineCluster(ports, part, away.has(view.placement[part.from]));
     if (found.some(({ problem }) => problem !== "unreachable")) sick.push(part);
     findings.push(...found);
   }
+  // Any other child that is down waits for its restart. One whose worker is away ends with that worker.
+  const children = childRows(view).filter(
+    (row) =>
+      view.registry.state[row] === QUARANTINED &&
+      (inScope[row] | inScope[view.routes.homeOf(row)]) === 1 &&
+      !away.has(view.placement[row]),
+  );
+  for (const row of children) findings.push(findingOf(addressIn(view, row), QUARANTINED));
   const { circuits, left } = examineBreakers(view.topology, ports.circuits(), scope);
   for (const subject of circuits)
     findings.push({ subject, problem: "circuit-open", remedy: "reset-circuit" });
@@ -157,10 +171,9 @@ export function diagnose(ports: ExaminationPorts, scope: HealScope): Diagnosis {
   for (const subject of new Set(held.map(({ target }) => target))) {
     if (!withoutTreeName(view.topology, subject).startsWith("sector-")) continue;
     const [{ from }] = selectRange(view.topology, subject);
-    if (scope.ranges.some((range) => from >= range.from && from < range.to))
-      findings.push({ subject, problem: "poison-held", remedy: "none" });
+    if (inScope[from] === 1) findings.push({ subject, problem: "poison-held", remedy: "none" });
   }
-  return { findings, replace, awaited, sick, circuits, left };
+  return { findings, replace, awaited, sick, children, circuits, left };
 }
 
 /** The problems of agents in one cluster. `isAway` means that their worker is down: most come back with it. */

@@ -63,7 +63,8 @@ export async function heal(
   const { target } = scope;
   const donors = contextDonors(thread, requests);
 
-  async function act({ replace, awaited, sick }: Diagnosis): Promise<void> {
+  async function act(diagnosis: Diagnosis): Promise<void> {
+    const { replace, awaited } = diagnosis;
     for (const thread of replace) {
       if (!pool.revive(thread)) await replaceWorker(thread);
       replacedWorkers.add(`worker-${thread}`);
@@ -73,8 +74,14 @@ export async function heal(
         failed.set(`worker-${thread}`, `is not back within ${WORKER_MS / 1000} s`);
     }
     // Diagnose again: agents of the replaced workers have either recovered or show up now.
-    const left = replace.length + awaited.length === 0 ? sick : diagnose(ports, scope).sick;
-    for (const range of left) await healRange(range);
+    const left = replace.length + awaited.length === 0 ? diagnosis : diagnose(ports, scope);
+    for (const range of left.sick) await healRange(range);
+    for (const child of left.children) await healChild(child);
+  }
+
+  /** A child has no peers whose context it could adopt. */
+  function healChild(row: number): Promise<void> {
+    return applyRepair({ from: row, to: row + 1 }, 0, undefined);
   }
 
   async function restartServices({ findings }: Diagnosis): Promise<void> {
@@ -159,7 +166,8 @@ export async function heal(
   ): Promise<void> {
     const shared = loan && { shared: { context: loan.context, hash: loan.hash } };
     const request = { verb: "heal" as const, from, to, module, ...shared };
-    const subject = clusterAddress(topology, clusterOf(topology, from));
+    const cluster = clusterOf(topology, from);
+    const subject = cluster < 0 ? addressIn(thread.view, from) : clusterAddress(topology, cluster);
     let treated: Treated | undefined;
     try {
       treated = (await requests.ask(from, request, REQUEST_MS)) as Treated | undefined;
@@ -173,7 +181,7 @@ export async function heal(
       return;
     }
     restarted += treated.restarted.length;
-    replaced += treated.replaced.length;
+    replaced += treated.replaced.length + Number(treated.wasReplaced === true);
     for (const place of [...treated.restarted, ...treated.replaced]) repaired.push(from + place);
     if (treated.broughtHome) broughtHome.push(subject);
     if (loan === undefined) return;
@@ -264,6 +272,6 @@ export async function heal(
 }
 
 function scopeKind(target: string): "agent" | "cluster" | "sector" {
-  if (target.includes(":")) return "agent";
+  if (target.includes(":") || target.startsWith("spawned-")) return "agent";
   return target.includes("/agent-") ? "agent" : target.includes("/cluster-") ? "cluster" : "sector";
 }

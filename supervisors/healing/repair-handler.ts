@@ -20,6 +20,8 @@ type Places = Readonly<Record<"restarted" | "replaced" | "informed" | "misinform
 /** The repairs made. */
 export interface Treated extends Places {
   readonly broughtHome: boolean;
+  /** It was a child that its parent had replaced already, and has only been stopped. */
+  readonly wasReplaced?: true;
 }
 
 /** The collaborators of {@link RepairHandler}. */
@@ -45,9 +47,15 @@ export class RepairHandler {
     const { from, to, module, shared } = request;
     const { state } = view.registry;
     const treated: Places = { restarted: [], replaced: [], informed: [], misinformed: [] };
+    const isChild = from >= view.topology.spawnBase;
+    if (isChild && state[from] !== QUARANTINED) return { ...treated, broughtHome: false };
+    if (isChild && this.#hasSuccessor(from)) {
+      this.#parts.lifecycle.stopper.stopIndex(from, "failed");
+      return { ...treated, broughtHome: false, wasReplaced: true };
+    }
     const starting: Promise<void>[] = [];
     for (let agent = from; agent < to; agent++) {
-      if ((plan.moduleOf?.[agent] ?? 0) !== module || isUp(state[agent])) continue;
+      if ((!isChild && (plan.moduleOf?.[agent] ?? 0) !== module) || isUp(state[agent])) continue;
       if (state[agent] === VACANT_SLOT) continue;
       (state[agent] === QUARANTINED ? treated.replaced : treated.restarted).push(agent - from);
       this.#parts.supervisionTree.clearFailures(agent);
@@ -62,9 +70,21 @@ export class RepairHandler {
       else cell.more.beforeFirstTurn = inform;
       if (ready !== undefined) starting.push(ready);
     }
-    const broughtHome = this.#parts.roles.restoreOwnLead(clusterOf(view.topology, from));
+    const broughtHome =
+      !isChild && this.#parts.roles.restoreOwnLead(clusterOf(view.topology, from));
     await Promise.all(starting);
     return { ...treated, broughtHome };
+  }
+
+  /** Whether a quarantined child's parent has spawned another with its name, which is not quarantined too. */
+  #hasSuccessor(child: number): boolean {
+    const { cells, thread, lifecycle } = this.#parts;
+    const name = lifecycle.stopper.childNameOf(child);
+    const isSuccessor = (row: number): boolean =>
+      lifecycle.stopper.childNameOf(row) === name &&
+      thread.view.registry.state[row] !== QUARANTINED;
+    const parent = cells.cellOf(child)?.parent ?? -1;
+    return name !== undefined && cells.children.youngestFirst(parent).some(isSuccessor);
   }
 
   /** Returns a copy of an agent's context, or why there is none. */

@@ -10,6 +10,7 @@ import {
   countOption,
 } from "../../command/parameters.ts";
 import { GROUP_OR_NAME, groupOrName, needsTree } from "../../command/values.ts";
+import { childrenWithin } from "../../reports/child-counts.ts";
 import { concernsOf } from "../../reports/concerns.ts";
 import { kindsOf } from "../../reports/kind-counts.ts";
 import { type NameReport, nameReport, renderNameReport } from "../../reports/name-report.ts";
@@ -66,7 +67,8 @@ export const statusCommand: MeshCommand = meshCommand({
       return { ...statusDocument(mesh.status(), kinds, concerns), ...waitingOf(mesh) };
     }
     if (isOfAgents(mesh, target)) return nameReport(mesh, target);
-    return withConcerns(placeReport(mesh, target), await concernsOf(mesh, target));
+    const report = { ...placeReport(mesh, target), ...(await childrenWithin(mesh, target)) };
+    return withConcerns(report, await concernsOf(mesh, target));
   },
   render: (data, style) => {
     if (!("target" in data)) return renderStatus(data, style);

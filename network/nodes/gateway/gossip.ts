@@ -274,6 +274,9 @@ function add(status: MeshStatus, counts: NodeCounts): MeshStatus {
     ...(tasks && {
       tasks: { ...tasks, waiting: tasks.waiting + waiting, running: tasks.running + running },
     }),
+    ...(counts.children && {
+      children: sumCounts(counts.children, status.children ? [status.children] : []),
+    }),
     heartbeats: status.heartbeats + counts.heartbeats,
     messages: addMessages(status.messages, counts.messages),
     lost: status.lost + counts.lost,

@@ -14,7 +14,7 @@ import { answered, type NodeClient } from "./node-client.ts";
 const LIST_MS = 1_000;
 
 /**
- * `mesh.listAgents` on several nodes. Gossip carries neither names nor errors, so each node lists its own named agents,
+ * `mesh.listAgents` on several nodes. Gossip carries neither names nor errors, so each node lists its own named agents and children,
  * and for `worst`, `remote` or `restarts` all its agents. Other rows are this node's, which include the latency to their node.
  */
 export function distributedAgentList(
@@ -45,7 +45,8 @@ export function distributedAgentList(
   });
 
   return async function listAgents(filter = {}): Promise<readonly ListedAgent[]> {
-    if (!isListedByHost(filter, agentRows.hasNamed)) return agentRows.list(filter);
+    if (!isListedByHost(filter, agentRows.hasNamed) && filter.children !== true)
+      return agentRows.list(filter);
     const wasMoving = isAnyMoving();
     const asked = nodes.askOthers("agents.list", [filter], LIST_MS);
     const listed = ensureServiceRows().then(() => true);
@@ -55,7 +56,10 @@ export function distributedAgentList(
     const own = agentRows.list(filter, (sector, isNamed) => {
       return !(hosts.has(nodes.hostOf(sector) ?? "") && isListedByHost(filter, isNamed));
     });
-    const all = [...own, ...answers.flatMap(({ value }) => value)];
+    const all = [
+      ...own,
+      ...answers.flatMap(({ node, value }) => value.map((row) => ofNode(node, row))),
+    ];
     const rankOf = rankFor(filter, wallNowMs(clock));
     const rows = all.sort((a, b) => rankOf(b) - rankOf(a)).slice(0, filter.limit ?? 100);
     const silent = [
@@ -63,8 +67,14 @@ export function distributedAgentList(
       ...(hasServices ? [] : [`${nodes.name} has not listed its services yet`]),
       ...(wasMoving || isAnyMoving() ? ["some sectors are between nodes"] : []),
     ];
-    return agentRows.hasNamed && silent.length > 0 ? rows.map((row) => ({ ...row, silent })) : rows;
+    const isPartial = (agentRows.hasNamed || filter.children === true) && silent.length > 0;
+    return isPartial ? rows.map((row) => ({ ...row, silent })) : rows;
   };
+}
+
+/** Children are numbered per node, so another node's have its name first. */
+function ofNode(node: string, row: ListedAgent): ListedAgent {
+  return row.childOf === undefined ? row : { ...row, agentId: `${node}/${row.agentId}` };
 }
 
 /** The order of a list, highest first. */
@@ -85,5 +95,7 @@ function rankFor(
         delayOf(row),
         row.isFailing,
       );
-  return slow === true ? delayOf : ({ sectorId }) => -Number(sectorId.slice("sector-".length));
+  if (slow === true) return delayOf;
+  // A child is in no sector, and comes last.
+  return ({ sectorId }) => -Number(sectorId.slice("sector-".length) || Number.MAX_SAFE_INTEGER);
 }

@@ -57,7 +57,7 @@ function countsOf(local: Sources): NodeCounts {
   const status = local.status();
   const { open, finished, paused } = local.tasks.own();
   const { heartbeats, messages, lost, restarts, workers } = status;
-  const { lastCascadeMs, frozen, threats, events, store } = status;
+  const { children, lastCascadeMs, frozen, threats, events, store } = status;
   return {
     heartbeats,
     messages,
@@ -69,7 +69,7 @@ function countsOf(local: Sources): NodeCounts {
     tasks: { open: open.slice(0, MAX_TASKS), finished, paused, counts: status.tasks },
     operations: local.operations.list().slice(0, MAX_OPERATIONS),
     conflictsLastHour: local.conflictsLastHour(status).own,
-    ...defined({ threats, frozen, lastCascadeMs, conflictWriter: store?.node }),
+    ...defined({ children, threats, frozen, lastCascadeMs, conflictWriter: store?.node }),
     ...(events && { events: withShortName(events) }),
   };
 }

@@ -44,7 +44,7 @@ export interface LocalReloads {
 export interface AgentRows {
   /** Whether the mesh has named agents. */
   readonly hasNamed: boolean;
-  /** `isWanted` chooses, for each sector's address, whether to list its named agents and whether its others. */
+  /** `isWanted` chooses, for each sector's address, whether to list its named agents and whether its others. It does not apply to children. */
   list(
     filter: AgentListFilter,
     isWanted?: (sector: string, isNamed: boolean) => boolean,

@@ -1,3 +1,4 @@
+/** Lists and counts the agents of a node: those with a place in the topology, and the children that they have spawned. */
 import type { AgentCounts } from "../../api/services/live-api.ts";
 import { downReason } from "../../coordination/registry/agent-health.ts";
 import {
@@ -8,15 +9,42 @@ import {
   OFFLINE,
   QUARANTINED,
   STARTING,
+  STOPPED,
   VACANT_SLOT,
 } from "../../coordination/registry/agent-state.ts";
 import { reportedState } from "../../coordination/registry/presence.ts";
-import { FLAG_BLOCKED, FLAG_DEGRADED } from "../../coordination/registry/registry.ts";
+import { FLAG_BLOCKED, FLAG_DEGRADED, rowsInUse } from "../../coordination/registry/registry.ts";
 import { HEALTHY_ACTIVE_RATE } from "../../coordination/registry/summary.ts";
 import { CIRCUIT_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
 import { isNamedRow, namedRowsOf } from "../../coordination/topology/topology.ts";
 import { isLiveRow } from "../../coordination/topology/tree.ts";
 import type { ThreadView } from "../thread/memory.ts";
+
+/**
+ * The rows of this node's children that have not stopped, ascending. `isHome` chooses them by the fixed agent that they
+ * descend from.
+ */
+export function childRows(
+  { topology, registry, routes }: ThreadView,
+  isHome?: (row: number) => boolean,
+): number[] {
+  const { state } = registry;
+  const rows: number[] = [];
+  for (let row = topology.spawnBase, end = rowsInUse(registry); row < end; row++)
+    if (hasChild(state[row]) && isHome?.(routes.homeOf(row)) !== false) rows.push(row);
+  return rows;
+}
+
+/** Counts this node's children; undefined if it has none. */
+export function countChildren(view: ThreadView): AgentCounts | undefined {
+  const counts = countAgents(view, view.topology.spawnBase, rowsInUse(view.registry));
+  return counts.total === 0 ? undefined : counts;
+}
+
+/** A stopped child has given up its row, unlike a stopped agent of the topology. */
+function hasChild(state: number): boolean {
+  return state !== NOT_STARTED && state !== STOPPED;
+}
 
 /** Counts the agents of the rows [from, to). */
 export function countAgents(view: ThreadView, from: number, to: number): AgentCounts {
@@ -125,6 +153,7 @@ export function countOutOfService(view: ThreadView): number {
 export function isMember({ registry, routes, topology }: ThreadView, row: number): boolean {
   const state = registry.state[row];
   if (state === VACANT_SLOT) return false;
+  if (row >= topology.spawnBase) return hasChild(state);
   const isStarting = state === NOT_STARTED || (state === STARTING && registry.restarts[row] === 0);
   if (isStarting && isLiveRow(topology.tree, row)) return false;
   return (routes.marks[row] & RouteMark.OUTSIDE) === 0;

@@ -1,0 +1,35 @@
+/** What the status reports show of spawned children. */
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { AgentCounts } from "../../api/services/live-api.ts";
+import { formatNumber, present } from "../terminal/format.ts";
+import type { Style } from "../terminal/style.ts";
+
+/** The children of a place's agents. */
+export interface PlaceChildren {
+  /** Absent if there are none. */
+  readonly children?: Pick<AgentCounts, "total" | "active" | "quarantined">;
+}
+
+/** Counts the children of the agents that a name selects, on any node. */
+export async function childrenWithin(mesh: Mesh, within: string): Promise<PlaceChildren> {
+  if (mesh.status().children === undefined) return {};
+  const listed = await mesh.listAgents({ within, children: true, limit: Number.MAX_SAFE_INTEGER });
+  const rows = listed.filter(({ childOf, agentId }) => childOf !== undefined && agentId !== within);
+  if (rows.length === 0) return {};
+  const count = (reason: string | undefined): number =>
+    rows.filter(({ downReason }) => downReason === reason).length;
+  return {
+    children: { total: rows.length, active: count(undefined), quarantined: count("quarantined") },
+  };
+}
+
+/** `Children: 28 / 40 active, 12 quarantined`; no line without children. */
+export function childLines({ children }: PlaceChildren, style: Style): string[] {
+  if (children === undefined) return [];
+  const { total, active, quarantined } = children;
+  const parts = [
+    `${formatNumber(active)} / ${formatNumber(total)} active`,
+    quarantined > 0 && style.yellow(`${formatNumber(quarantined)} quarantined`),
+  ];
+  return [`Children: ${present(parts).join(", ")}`];
+}

@@ -1,0 +1,22 @@
+// Sites that spawn probes as children, and sensors. Garbage makes a probe or a sensor throw.
+import { defineAgent, ready } from "../../dist/index.js";
+
+export const sensor = defineAgent({
+  init: () => ({ handled: 0 }),
+  receive(state, reading) {
+    if (reading === "garbage") throw new Error("unreadable reading");
+    return ready(++state.handled);
+  },
+});
+
+export const probe = { ...sensor };
+
+export const site = defineAgent({
+  init: (ctx) => ({
+    probes: Array.from({ length: 4 }, (_, n) => ctx.spawn(probe, { name: `P${n}` })),
+  }),
+  receive(_, name, ctx) {
+    ctx.spawn(probe, { name });
+    return ready();
+  },
+});
