@@ -25,6 +25,7 @@ import { asOvernightOutages } from "./grammar/overnight.ts";
 import { replyIn } from "./grammar/reply.ts";
 import { StandIns } from "./grammar/stand-ins.ts";
 import {
+  hasStrangeWord,
   topicOf,
   type Understanding,
   understand,
@@ -132,11 +133,23 @@ export class Dialogue {
   /** Whether a command line with an unknown address makes sense as a sentence: `freeze it`, `restart everything`. */
   saysElse(line: string): boolean {
     if (/^find\s.*[<=>]/.test(line)) return false;
-    // As a sentence, `restart pump` would lose its only argument.
-    if (this.#ports.tree?.parts.includes(line.split(/\s+/)[1]) === true) return false;
+    // As a sentence, `kill pump` and `inspect SN7` would lose their only argument.
+    const [, word = "", ...more] = line.split(/\s+/);
+    if (this.#ports.tree?.parts.includes(word) === true) return false;
+    if (
+      more.length === 0 &&
+      hasStrangeWord(this.#standIns.hideAll(word)) &&
+      !this.#namesTarget(line)
+    )
+      return false;
     return (
       !this.#isAsTyped(line) && !NAMED_ARGUMENT.test(line) && this.#interpretations(line).length > 0
     );
+  }
+
+  /** Whether a line means a kind, or another place, without the targets that the conversation remembers. */
+  #namesTarget(line: string): boolean {
+    return targetOf(this.#understood(line)?.arguments ?? {}) !== "all";
   }
 
   #isAsTyped(line: string): boolean {
@@ -471,9 +484,10 @@ export class Dialogue {
       : undefined;
   }
 
-  /** Interprets a sentence that lacks only a target, such as "route around", by appending `name`. */
+  /** Interprets a sentence that lacks only a target, such as "route around", by appending `name`. An unknown word may be another target. */
   #lacking(name: string, sentence: string): Understanding | undefined {
-    const topic = name === "" || STATEMENT.test(sentence) ? undefined : topicOf(sentence);
+    if (name === "" || STATEMENT.test(sentence)) return undefined;
+    const topic = hasStrangeWord(this.#standIns.hide(sentence)) ? undefined : topicOf(sentence);
     const meaning = topic && this.#understood(`${sentence} ${this.#standIns.of(name)}`);
     return meaning && meaning.command === topic ? meaning : undefined;
   }

@@ -4,12 +4,20 @@ import { UnknownActorError } from "../../api/actor/errors.ts";
 import { OFFLINE, QUARANTINED, STARTING } from "../../coordination/registry/agent-state.ts";
 import type { Registry } from "../../coordination/registry/registry.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
-import { childRows } from "../inspection/census.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import { addressIn } from "../thread/addresses.ts";
+import { childRows } from "../thread/census.ts";
 import type { ThreadView } from "../thread/memory.ts";
 
 /** Children that an error lists. */
 const MAX_LISTED = 12;
+
+/** The row of the fixed agent with which a child's path begins; −1 for any other text. */
+export function homeOfChildPath(topology: Topology, path: string): number {
+  const slash = typeof path === "string" ? path.lastIndexOf("/") : -1;
+  const home = slash < 0 ? -1 : indexOfAddress(topology, path.slice(0, slash));
+  return home < topology.agents ? home : -1;
+}
 
 /**
  * The row of the child with this path; −1 if the text does not begin with a fixed agent's address. Visits all children of
@@ -18,9 +26,9 @@ const MAX_LISTED = 12;
  */
 export function rowOfChildPath(view: ThreadView, path: string): number {
   const { topology, registry, childNames } = view;
-  const slash = typeof path === "string" ? path.lastIndexOf("/") : -1;
-  const home = slash < 0 ? -1 : indexOfAddress(topology, path.slice(0, slash));
-  if (home < 0 || home >= topology.agents) return -1;
+  const home = homeOfChildPath(topology, path);
+  if (home < 0) return -1;
+  const slash = path.lastIndexOf("/");
   const children = childRows(view, (row) => row === home);
   const named = children.filter((row) => childNames.suffixOf(row) === path.slice(slash));
   if (named.length === 1) return named[0];

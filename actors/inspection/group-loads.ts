@@ -4,8 +4,8 @@ import { CountRates } from "../../coordination/primitives/count-rates.ts";
 import { totalDelayOf } from "../../coordination/registry/agent-impedance.ts";
 import { isBeating } from "../../coordination/registry/heartbeat.ts";
 import { clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
+import { countAgents } from "../thread/census.ts";
 import type { ThreadView } from "../thread/memory.ts";
-import { countAgents } from "./census.ts";
 
 /** Sums the registry's columns by cluster or sector, on demand. */
 export function groupLoads(view: ThreadView, clock: Clock): Live["loads"] {

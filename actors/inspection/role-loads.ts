@@ -1,6 +1,6 @@
 import type { RoleLoad } from "../../api/services/live-api.ts";
+import { countAgents } from "../thread/census.ts";
 import type { ThreadView } from "../thread/memory.ts";
-import { countAgents } from "./census.ts";
 import { restartsOf } from "./restarts.ts";
 
 /** Sums the registry's columns by the groups and roles of the tree. */

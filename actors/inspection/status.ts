@@ -56,9 +56,9 @@ import {
 import { wallOffsetMs } from "../../platform/clock.ts";
 import { toDateMs, withDates } from "../../platform/dates.ts";
 import { addressIn } from "../thread/addresses.ts";
+import { countAgents, countFailingSectors } from "../thread/census.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { MeshPlan, ThreadView } from "../thread/memory.ts";
-import { countAgents, countFailingSectors } from "./census.ts";
 import { hasCrashed, restartsOf } from "./restarts.ts";
 import type { ProbedHealth, ServiceWatch } from "./service-watch.ts";
 import { StateTimes } from "./state-times.ts";

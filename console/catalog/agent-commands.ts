@@ -210,14 +210,14 @@ async function storedPage(
 /** `restart`: keeps the mailbox, and the stored state unless `--reset` is given. */
 export const restartCommand: MeshCommand = meshCommand({
   name: "restart",
-  help: "Restart an agent, a cluster or a sector, with its mailbox and its stored state.",
+  help: "Restart an agent, a role, a cluster or a sector, with its mailbox and its stored state.",
   details:
     "An agent without a snapshot hook loses its state. --reset also deletes the stored states; `undo` restores them as long as their workers are still " +
     "running, and those of named agents in a data directory for a day. " +
     "At a terminal, a restart that deletes a state asks first. A named agent is reset only by its name, which deletes its state and schedule. `lamp:*` restarts the " +
     "active agents of a kind, which with --reset requires the admin role and a step-up.",
   parameters: {
-    address: ADDRESS,
+    address: { ...ADDRESS, takesRole: true },
     reset: flagOption("delete the stored states, and start with init"),
     keepState: flagOption("keep the stored states, which is the default"),
     restore: textOption(

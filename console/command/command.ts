@@ -25,6 +25,7 @@ import { usageError } from "../terminal/exit.ts";
 import { shortened } from "../terminal/format.ts";
 import { withShownNames } from "../terminal/names.ts";
 import type { Style } from "../terminal/style.ts";
+import { withResolvedNames } from "./agent-names.ts";
 import {
   blastRadius,
   type Drawn,
@@ -44,6 +45,8 @@ export type FileUse = "reads" | "writes" | "elsewhere";
 
 /** One argument of a command. */
 export interface Parameter<T = unknown> {
+  /** Whether an address may also be a role, or a group of several clusters. */
+  readonly takesRole?: true;
   readonly schema: ValueType<T>;
   readonly help: string;
   /**
@@ -290,6 +293,18 @@ export function meshCommand<const P extends Parameters, Data>(
     (plansItself || !isBlastRadius(data)) && (spec.failed?.(data) ?? false);
   const changesWith = (args: Given): boolean =>
     args.dryRun !== true && (typeof changes === "function" ? changes(args) : changes);
+  const runOrPlan = async (session: MeshSession, given: Given): Promise<unknown> => {
+    const { mesh } = session;
+    const args = forNamedAgents(mesh, spec.name, withSelectionSplit(mesh, spec.parameters, given));
+    if (!isPlanned(args)) return spec.run(session, args);
+    await spec.find?.(mesh, args);
+    checkPlaces(mesh, spec.parameters, args);
+    // Reject a target that the command itself would reject, such as a worker.
+    const target = Array.isArray(args.select) ? args.select : targetOf(args);
+    if (touches === undefined) mesh.select(target);
+    const radius = blastRadius(mesh, spec.name, touches ? touches(args, mesh) : target);
+    return { ...radius, notes: [...radius.notes, ...((await spec.warnings?.(args, mesh)) ?? [])] };
+  };
   return Object.freeze<MeshCommand>({
     ...spec,
     parameters: plansItself ? spec.parameters : { ...spec.parameters, dryRun: DRY_RUN },
@@ -304,25 +319,8 @@ export function meshCommand<const P extends Parameters, Data>(
       return { role: isDestroyed ? "admin" : "operate", stepUp, ...more };
     },
     role: destroys ? "admin" : changes === false ? leastRole : "operate",
-    run: async (session, given) => {
-      const { mesh } = session;
-      const args = forNamedAgents(
-        mesh,
-        spec.name,
-        withSelectionSplit(mesh, spec.parameters, given),
-      );
-      if (!isPlanned(args)) return spec.run(session, args);
-      await spec.find?.(mesh, args);
-      checkPlaces(mesh, spec.parameters, args);
-      // Reject a target that the command itself would reject, such as a worker.
-      const target = Array.isArray(args.select) ? args.select : targetOf(args);
-      if (touches === undefined) mesh.select(target);
-      const radius = blastRadius(mesh, spec.name, touches ? touches(args, mesh) : target);
-      return {
-        ...radius,
-        notes: [...radius.notes, ...((await spec.warnings?.(args, mesh)) ?? [])],
-      };
-    },
+    run: (session, given) =>
+      withResolvedNames(session.mesh, spec.parameters, given, (args) => runOrPlan(session, args)),
     withoutMesh: (dataDir, args, session) =>
       isPlanned(args) ? undefined : spec.withoutMesh?.(dataDir, args, session),
     render: (given, style) => {
@@ -339,10 +337,10 @@ export function meshCommand<const P extends Parameters, Data>(
 
 /** Throws for a role, or a group of several clusters, where the command itself takes only one agent or supervisor. */
 function checkPlaces({ topology }: Mesh, parameters: Parameters, args: Given): void {
-  for (const [name, { place, complete }] of Object.entries(parameters)) {
+  for (const [name, { place, complete, takesRole }] of Object.entries(parameters)) {
     const given = String(args[name]);
     const isPlace = place === "positional" && (complete === "address" || complete === "worker");
-    if (isPlace && args[name] !== undefined && isTreeSelection(topology, given))
+    if (isPlace && !takesRole && args[name] !== undefined && isTreeSelection(topology, given))
       throw new UnknownActorError(given, `a cluster, or ${expectedAgent(topology, given)}`);
   }
 }
@@ -412,7 +410,9 @@ export function checkArguments(
 /** Lowercases an address, because some output highlights addresses in upper case (`SECTOR-12`). */
 function placeIn(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(placeIn);
-  return typeof value === "string" && PLACE.test(value) ? value.toLowerCase() : value;
+  if (typeof value !== "string" || !PLACE.test(value)) return value;
+  // The name of a child keeps its case.
+  return value.replace(/^(?:[^/]*\/?){1,3}/, (address) => address.toLowerCase());
 }
 
 /** Not `worker-7F`, which may be a member. */

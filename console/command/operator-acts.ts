@@ -219,7 +219,12 @@ function thawedBy(mesh: Mesh, selector: string): readonly string[] {
 function closedBy(mesh: Mesh, selector: string): readonly string[] {
   const open = mesh.circuits.list().map(({ target }) => target);
   if (selector === "all" || selector === "orchestrator") return open;
-  return open.filter((target) => isAtOrBelow(mesh.topology, target, selector));
+  const { tree } = mesh.topology;
+  const groupOf = (cluster: string): string | undefined =>
+    tree?.layout[tree.groupOf[tree.clusterNamed.get(cluster) ?? -1]]?.name;
+  return open.filter(
+    (target) => isAtOrBelow(mesh.topology, target, selector) || groupOf(target) === selector,
+  );
 }
 
 function scaleOf(mesh: Mesh, args: Given): Sort {
@@ -245,8 +250,6 @@ function shareOf(mesh: Mesh, args: Given): number {
   const selector = withoutTreeName(mesh.topology, targetOf(args));
   const { tree } = mesh.topology;
   const ofTree = rowsOfPart(tree, selector);
-  // Only a selection takes a role or a group. As an address it returns an error.
-  if (ofTree !== undefined && ![args.select, args.to].includes(selector)) return 0;
   // Free places do not count, or the only site of a new fleet would be a small share of it.
   if (tree?.members !== undefined && selector !== "all" && selector !== "orchestrator")
     return (attempt(() => mesh.select(selector).length) ?? 0) / (mesh.status().agents.total || 1);

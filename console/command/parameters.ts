@@ -21,6 +21,11 @@ export function addressArgument<T>(schema: ValueType<T>, help: string): Paramete
   return { ...argument(schema, help), complete: "address" };
 }
 
+/** An {@link addressArgument} that may also be a role or a group of the tree. */
+export function scopeArgument<T>(schema: ValueType<T>, help: string): Parameter<T> {
+  return { ...addressArgument(schema, help), takesRole: true };
+}
+
 /** An optional positional text. `expected` describes it in errors. */
 export function textArgument(expected: string, help: string): Parameter<string | undefined> {
   return argument(text(expected).optional(), help);

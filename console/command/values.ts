@@ -274,6 +274,10 @@ export function group(): ValueType<string> {
 /** The form of a name of a tree, such as `line`, `line-7` or `line-7/pump-2`. Only the mesh knows whether it has one. */
 const TREE_NAME = /^(?!sector-|cluster-)[A-Za-z_][\w-]*(?:\/[\w-]+)?$/i;
 
+/** The numeric address of an agent, and the address or path of a child. */
+const AGENT_OR_CHILD =
+  /^(?:sector-\d+\/cluster-\d+\/agent-\d+|(?!sector-|cluster-)[A-Za-z_][\w-]*(?:\/[\w-]+)?(?=\/))(?:\/[\p{L}\p{N}_.@+-]+)?$/u;
+
 /** Like {@link TREE_NAME}, but a group or role may be called `cluster`. */
 const PART_OR_MEMBER = /^(?!sector-\d+(?:\/|$))[A-Za-z_][\w-]*(?:\/[\w-]+)?$/;
 
@@ -299,7 +303,7 @@ export function needsTree(text: string): boolean {
   return TREE_NAME.test(text) && !group().safeParse(text).success;
 }
 
-/** Like {@link group}, and also reads a name of a tree (`line-7`), a kind (`lamp:*`) or a named agent (`lamp:porch`). */
+/** Like {@link group}, and also reads a name of a tree (`line-7`), a kind (`lamp:*`) or any name of one agent. */
 export function groupOrName(): ValueType<string> {
   const place = group();
   return value(
@@ -307,7 +311,9 @@ export function groupOrName(): ValueType<string> {
     { type: "string" },
     (raw) =>
       place.safeParse(raw).data ??
-      (typeof raw === "string" && (NAME.test(raw) || TREE_NAME.test(raw)) ? raw : undefined),
+      (typeof raw === "string" && [NAME, TREE_NAME, AGENT_OR_CHILD].some((form) => form.test(raw))
+        ? raw
+        : undefined),
   );
 }
 

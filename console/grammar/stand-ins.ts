@@ -5,12 +5,17 @@
  */
 import { keyOfName } from "../../api/named/name.ts";
 import type { KnownTree } from "../dashboard/tree-names.ts";
-import { type Extent, TreeWords } from "./tree-words.ts";
+import { CHILD_NAME, type Extent, TreeWords } from "./tree-words.ts";
 import type { Understanding } from "./understand.ts";
 
 /** The number of the first sector that stands for something. No mesh has so many sectors. */
 const FIRST_SECTOR = 900_001;
 const STAND_IN = /sector-9\d{5}(?:\/cluster-1(?:\/agent-1)?)?/g;
+/** A child's address, and its path below a numeric address. */
+const CHILD = new RegExp(
+  String.raw`\b(?:(?:[\w-]+/)?spawned-\d+(?:${CHILD_NAME})?|sector-\d+/cluster-\d+/agent-\d+${CHILD_NAME})`,
+  "g",
+);
 const BELOW_SECTOR = { several: "", cluster: "/cluster-1", agent: "/cluster-1/agent-1" };
 /** The commands for which a kind's plain word, as in "the services", may mean that kind. They carry no free text. */
 const TAKES_KIND: ReadonlySet<string | null> = new Set(["status", "agents", "top", "heal"]);
@@ -50,7 +55,8 @@ export class StandIns {
   }
 
   #extentOf(address: string): Extent | undefined {
-    if (!address.includes(":")) return this.#tree.extentOf(address);
+    if (!address.includes(":"))
+      return address.search(CHILD) === 0 ? "agent" : this.#tree.extentOf(address);
     return address.endsWith(":*") ? "several" : "agent";
   }
 
@@ -80,6 +86,7 @@ export class StandIns {
     for (const place of KEY_PLACES)
       said = said.replace(place, (key) => this.#serviceOf(key) ?? key);
     said = said.replaceAll(this.#namePattern, (name) => this.of(name));
+    said = said.replaceAll(CHILD, (name) => this.of(name));
     return this.#tree.withNames(said, (name) => this.of(name));
   }
 

@@ -7,6 +7,8 @@ export type Extent = "agent" | "cluster" | "several";
 
 /** A name is not part of a longer word, an address or a quotation. */
 const BEFORE = String.raw`(?<![\w/:"'-])`;
+/** The end of a child's path, without the full stop of a sentence. */
+export const CHILD_NAME: string = String.raw`/[^\s/:,;?!"']*[^\s/:,;?!"'.]`;
 const ARTICLES = "(?:(?:the|my|our|all) )*";
 
 /** The words of one tree. Names are matched in any case, and replaced in the tree's own spelling. */
@@ -38,7 +40,10 @@ export class TreeWords {
       String.raw`${anyOf([...groups, ...roles])}-[\w-]+`,
       coded,
     ];
-    this.#certain = new RegExp(String.raw`${BEFORE}${anyOf(forms)}(?![\w:-])`, "gi");
+    this.#certain = new RegExp(
+      String.raw`${BEFORE}${anyOf(forms)}(?:${CHILD_NAME})?(?![\w:-])`,
+      "gi",
+    );
     this.#possible = new RegExp(
       String.raw`${BEFORE}${ARTICLES}(${part})(?:e?s|([ -][\w-]+))?(?![\w/:"-])`,
       "gi",
@@ -56,7 +61,8 @@ export class TreeWords {
     if (address !== "" && clusterNames.includes(address)) return "cluster";
     if (parts.includes(address)) return "several";
     if (!this.hasName(address)) return undefined;
-    const [, own] = address.split("/");
+    const [, own, child] = address.split("/");
+    if (child !== undefined) return "agent";
     if (own === undefined)
       return livePartsOf(this.#tree).roles.some((role) => address.startsWith(`${role}-`))
         ? "agent"

@@ -78,6 +78,17 @@ export function understand(sentence: string, table: readonly Command[]): Underst
   return clearest(intents) ?? { ...LOST, nearest: nearest(suggestible(said, intents), commands) };
 }
 
+/** A word of letters and digits, such as a serial number. It is no amount, like `5m`, and no address, which has a hyphen. */
+const CODE_WORD = /(?<![\w-])\p{L}+\d\w*/u;
+
+/** Whether a sentence has a word that the grammar would ignore, although it may be the name of a target. */
+export function hasStrangeWord(sentence: string): boolean {
+  const said = tidied(sentence);
+  const isStrange = (token: Token): boolean =>
+    /^\p{L}/u.test(token.word) && !reader().isFamiliar([token]);
+  return CODE_WORD.test(said) || reader().tokensOf(said).some(isStrange);
+}
+
 /** A question for whatever is stuck, which names no place. */
 const WHAT_IS_STUCK =
   /^(?:(?:what|which|who|is|are|s|there|any\w*|some\w+|show|me|list|find|the|agents?|turns?)\W+)*(?:stuck|hung|hanging|stalled)(?:\W+(?:right|now|here|agents?|turns?))*\W*$/i;

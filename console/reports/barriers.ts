@@ -7,7 +7,9 @@ import type { Frozen } from "../../api/services/freeze-api.ts";
 import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
 import {
   isAtOrBelow,
+  isInTreePart,
   isTreeName,
+  isTreeSelection,
   withoutTreeName,
   withTreeName,
 } from "../../coordination/topology/address.ts";
@@ -45,7 +47,12 @@ export function barriersOf(mesh: Mesh, place?: string): readonly Barrier[] {
   ];
   if (place === undefined || all.length === 0) return all;
   const scopes = scopesOf(mesh, place);
-  return all.filter(({ target }) => scopes.has(target) || isOneLine(mesh, target, place));
+  const hasAgentOf = (part: string): boolean =>
+    isTreeSelection(mesh.topology, part) &&
+    [...scopes].some((address) => isInTreePart(mesh.topology, address, part));
+  return all.filter(
+    ({ target }) => scopes.has(target) || isOneLine(mesh, target, place) || hasAgentOf(target),
+  );
 }
 
 /** The whole mesh, and the agents of a place with their clusters, sectors and classes. A role has no one address. */
@@ -115,8 +122,11 @@ type AgentPlace = Pick<AgentImpedance, "agentId"> &
 export function freezeFinder(mesh: Mesh): (agent: AgentPlace) => readonly Frozen[] {
   const lasting = (mesh.status().frozen ?? []).filter(({ isForSnapshot }) => !isForSnapshot);
   const byScope = new Map(lasting.map((part) => [part.scope, part]));
-  return ({ agentId, sectorId = "", clusterId = "" }) =>
-    ["all", sectorId, clusterId, agentId].flatMap((scope) => byScope.get(scope) ?? []);
+  const ofRoles = lasting.filter(({ scope }) => isTreeSelection(mesh.topology, scope));
+  return ({ agentId, sectorId = "", clusterId = "" }) => [
+    ...["all", sectorId, clusterId, agentId].flatMap((scope) => byScope.get(scope) ?? []),
+    ...ofRoles.filter(({ scope }) => isInTreePart(mesh.topology, agentId, scope)),
+  ];
 }
 
 /** The freezes that pause the agent at an address. */

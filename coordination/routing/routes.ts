@@ -10,9 +10,16 @@
 import { ArgumentError } from "../primitives/check.ts";
 import type { CircuitState } from "../safeguards/breaker.ts";
 import type { CircuitPlace } from "../safeguards/breaker-tree.ts";
-import { addressOf, agentsInScope, indexOfAddress } from "../topology/address.ts";
+import {
+  addressOf,
+  agentsInScope,
+  indexOfAddress,
+  isTreeSelection,
+  ownerOfName,
+} from "../topology/address.ts";
 import { IMPEDANCE_CLASSES } from "../topology/impedance-class.ts";
 import { clusterOf, kindOf, sectorOf, type Topology } from "../topology/topology.ts";
+import { rowsOfPart } from "../topology/tree.ts";
 
 /** The bits of an agent's mark: the reasons to keep traffic away from it. */
 export const RouteMark = {
@@ -39,7 +46,13 @@ export const RouteMark = {
   SECTOR_SEALED: 4096,
   /** Its turns are suspended: its name is frozen. The row's thread writes this mark, because rows are reused. */
   NAME_FROZEN: 8192,
+  /** Its role or group is avoided. */
+  ROLE: 16384,
 } as const;
+
+/** The marks of `route avoid`. */
+export const AVOIDED_MARKS: number =
+  RouteMark.AGENT | RouteMark.CLUSTER | RouteMark.SECTOR | RouteMark.ROLE;
 
 /** The marks that suspend an agent's turns. */
 export const FROZEN_MARKS: number = RouteMark.FROZEN | RouteMark.NAME_FROZEN;
@@ -207,7 +220,7 @@ export interface AvoidedTarget {
 export class RouteTable {
   readonly #marks: RouteMarks;
   readonly #topology: Topology;
-  /** Each with the row of its target, which may have several names; −1 for a class. */
+  /** Each with the row of its target, which may have several names; −1 for a class, a role or a group. */
   readonly #avoided = new Map<string, { readonly entry: AvoidedTarget; readonly row: number }>();
 
   constructor(marks: RouteMarks, topology: Topology) {
@@ -216,7 +229,7 @@ export class RouteTable {
   }
 
   /**
-   * Routes traffic around an agent, cluster or sector (by address), or a class. For a class, `capabilityBit` limits
+   * Routes traffic around an agent, cluster or sector (by address), a role, a group or a class. For a class, `capabilityBit` limits
    * this to one capability. Calling it again updates the reason. Throws RangeError for any other target.
    */
   avoid(
@@ -281,16 +294,19 @@ export class RouteTable {
       marked.add(row);
       this.setMark(from, count, mark, false);
     }
-    if (marked.size === 0) return [];
-    const ended = [...this.#avoided].filter(([, { row }]) => marked.has(row));
+    const ended = [...this.#avoided].filter(([, { entry, row }]) =>
+      row < 0 ? rows.has(ownerOfName(this.#topology, entry.target)) : marked.has(row),
+    );
     for (const [key] of ended) this.#avoided.delete(key);
+    for (const [, { entry, row }] of ended) if (row < 0) this.#markRole(entry.target, false);
     return ended.map(([, { entry }]) => entry);
   }
 
-  /** Whether a target is neither a class nor an address, in a tree, which can lose names. */
+  /** Whether a target is neither a class, an address nor a role, in a tree, which can lose names. */
   isLostName(target: string): boolean {
     if (this.#topology.tree === undefined || indexOfAddress(this.#topology, target) >= 0)
       return false;
+    if (isTreeSelection(this.#topology, target)) return false;
     return !IMPEDANCE_CLASSES.some(({ name }) => name === target);
   }
 
@@ -369,7 +385,17 @@ export class RouteTable {
         "an impedance class (only a class can be avoided for one capability)",
         target,
       );
-    this.#setMarks(target, on);
+    if (isTreeSelection(this.#topology, target)) this.#markRole(target, on);
+    else this.#setMarks(target, on);
+  }
+
+  /** Marks the free places too, so that a later member is avoided. Roles and groups overlap, and share the mark. */
+  #markRole(target: string, on: boolean): void {
+    const rowsOf = (name: string): number[] =>
+      (isTreeSelection(this.#topology, name) && rowsOfPart(this.#topology.tree, name)) || [];
+    const others = on ? [] : this.list().flatMap((entry) => rowsOf(entry.target));
+    const staying = new Set(others);
+    for (const row of rowsOf(target)) this.setMark(row, 1, RouteMark.ROLE, on || staying.has(row));
   }
 
   #setMarks(target: string, on: boolean): void {
@@ -379,7 +405,7 @@ export class RouteTable {
     if (kind === undefined || kind === "orchestrator")
       throw new ArgumentError(
         "target",
-        "the address of an agent, a cluster or a sector, or a class",
+        "the address of an agent, a cluster or a sector, a role, or a class",
         target,
       );
     const { from, to } = agentsInScope(topology, target) ?? { from: row, to: row + 1 };

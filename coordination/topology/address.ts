@@ -132,6 +132,11 @@ export function isTreeSelection(topology: Topology, text: string): boolean {
   return indexOfName(topology, text) === undefined && rowsOfPart(topology.tree, text) !== undefined;
 }
 
+/** The row with whose agent or cluster a name ends: that of an address, or for a role within a cluster its lead's. Otherwise −1. */
+export function ownerOfName(topology: Topology, name: string): number {
+  return indexOfAddress(topology, isTreeSelection(topology, name) ? name.split("/")[0] : name);
+}
+
 /** Whether `address` is one of the agents that a name of the tree selects: see {@link isTreeName}. */
 export function isInTreePart(topology: Topology, address: string, name: string): boolean {
   const { tree } = topology;

@@ -1,4 +1,4 @@
-import { countFreeNamedRows } from "../../actors/inspection/census.ts";
+import { countFreeNamedRows } from "../../actors/thread/census.ts";
 import { withoutSpareRows } from "../../coordination/topology/spare-rows.ts";
 import { namedRowsOf } from "../../coordination/topology/topology.ts";
 import type { NamedThread } from "../thread.ts";

@@ -12,6 +12,7 @@ import {
 } from "../../coordination/registry/capability.ts";
 import { CapableAgents } from "../../coordination/registry/capable-agents.ts";
 import { expectedAgent, indexOfAddress } from "../../coordination/topology/address.ts";
+import { runsOf, splitAtClusters } from "../../coordination/topology/growth-plan.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
 import { couldSelectMembers } from "../../coordination/topology/live-names.ts";
 import type { IndexRange } from "../../coordination/topology/placement.ts";
@@ -437,15 +438,20 @@ function isPlace(topology: Topology, selection: string): boolean {
   );
 }
 
-/** The agents below an address, as one range for each sector, because a sector lives on one thread. */
+/**
+ * The agents below an address, or the places of a role or group. No range spans two sectors, because a sector lives on one
+ * thread. Throws UnknownActorError for any other text.
+ */
 export function selectRange(topology: Topology, address: string): readonly AgentRange[] {
   const index = indexOfAddress(topology, address);
+  const places = index < 0 ? rowsOfPart(topology.tree, address) : undefined;
+  if (places !== undefined) return runsOf(places).flatMap((run) => splitAtClusters(topology, run));
   if (index < 0)
     throw new UnknownActorError(
       address,
       topology.tree === undefined
         ? "an address of an agent, a cluster, a sector or the orchestrator"
-        : `a cluster, or ${expectedAgent(topology, address)}`,
+        : `a cluster, a role, or ${expectedAgent(topology, address)}`,
     );
   return rangeOf(topology, index);
 }

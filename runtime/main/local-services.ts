@@ -1,3 +1,4 @@
+import { resolveName } from "../../actors/inspection/resolver.ts";
 import type { ActorAccess } from "../../api/mesh/mesh-services.ts";
 import { withNames } from "../../named/admin/named-access.ts";
 import type { NamedClient } from "../../named/client.ts";
@@ -15,12 +16,14 @@ export function localServices(
 ): Omit<LocalServices, "reloads"> {
   const { conflicts, guards, adminActions, incidents, ingress, operations } = main;
   const { thread, view } = main.dispatcher;
+  // Another node passes on a child's path as it is.
+  const own = (name: string): string => resolveName(view, name);
   const rows: ActorAccess = {
     tell: (target, message, options) => main.tell(target, message, options),
     ask: (target, message, options) => ingress.ask(target, message, options),
-    inspect: (address) => adminActions.inspect(address, incidents.of(address)),
-    why: (address) => readWhy(thread, main.statusReader, adminActions, address),
-    restart: (address, options) => adminActions.restart(address, options),
+    inspect: async (name) => adminActions.inspect(own(name), incidents.of(own(name))),
+    why: async (name) => readWhy(thread, main.statusReader, adminActions, own(name)),
+    restart: async (name, options) => adminActions.restart(own(name), options),
     kill: (target) => adminActions.kill(target),
   };
   return {
@@ -44,7 +47,7 @@ export function localServices(
     operations: operations.open,
     deadLetters: main.deadLetterStore,
     route: main.route,
-    traces: operations.traces,
+    traces: { ...operations.traces, of: async (target) => operations.traces.of(own(target)) },
     actors:
       client === undefined
         ? rows
@@ -64,7 +67,7 @@ export function localServices(
       meshStatus: (local) => local,
     },
     freezer: main.freezer,
-    healer: { heal: (target = "auto", options) => adminActions.heal(target, options) },
+    healer: { heal: async (target = "auto", options) => adminActions.heal(own(target), options) },
     events: main.listeners,
     admin: adminActions,
     agentRows: main.reader,

@@ -1,6 +1,6 @@
-import { rowOfChildPath } from "../../actors/cell/child-paths.ts";
 import { fromUser, resolve, resolveRef } from "../../actors/cell/resolve.ts";
 import { datedTrace } from "../../actors/inspection/dated-traces.ts";
+import { resolveName } from "../../actors/inspection/resolver.ts";
 import { addressIn, isName } from "../../actors/thread/addresses.ts";
 import { firstArgumentOf, optionsOf } from "../../actors/thread/call-options.ts";
 import type { ThreadPorts } from "../../actors/thread/context.ts";
@@ -57,7 +57,7 @@ import type {
   GlobalStats,
   SectorSummary,
 } from "../../coordination/registry/summary.ts";
-import { indexOfAddress, withTreeName } from "../../coordination/topology/address.ts";
+import { indexOfAddress } from "../../coordination/topology/address.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 import type { NamedClient } from "../../named/client.ts";
 import type { Membership } from "../../supervisors/members/membership.ts";
@@ -142,7 +142,7 @@ export abstract class MeshFacade {
     // Nodes join the parts of a message's trace by the mesh clock.
     return checked("traces", {
       ...traces,
-      of: async (target) => datedTrace(clock, await traces.of(target)),
+      of: async (target) => datedTrace(clock, await traces.of(this.#named(target))),
     });
   }
 
@@ -276,11 +276,11 @@ export abstract class MeshFacade {
   }
 
   agents(filter?: AgentFilter): readonly AgentImpedance[] {
-    return this.#mainServices.reader.agents(serviceOptions("agents", filter));
+    return this.#mainServices.reader.agents(this.#within(serviceOptions("agents", filter)));
   }
 
   async listAgents(filter?: AgentListFilter): Promise<readonly ListedAgent[]> {
-    return this.#services.reports.listAgents(serviceOptions("listAgents", filter));
+    return this.#services.reports.listAgents(this.#within(serviceOptions("listAgents", filter)));
   }
 
   clusters(sector: string): readonly ClusterSummary[] {
@@ -385,16 +385,15 @@ export abstract class MeshFacade {
     return this.#mainServices.ingress.delegate<Value>(task, optionsOf("mesh.delegate", options));
   }
 
-  /** The services compare addresses as text, so a numeric one becomes its name in the tree. */
+  /** The services compare addresses as text, so each gets the name by which the mesh reports it. */
   #named(address: string): string {
-    return withTreeName(this.topology, this.#withoutChildPath(address));
+    return resolveName(this.#mainServices.thread.view, checkType("address", address, "string"));
   }
 
-  /** The address of the child that a path such as `office/reader/s1` names. Any other text stays as it is. */
-  #withoutChildPath(address: string): string {
-    const { view } = this.#mainServices.thread;
-    const row = rowOfChildPath(view, checkType("address", address, "string"));
-    return row < 0 ? address : addressIn(view, row);
+  #within<Filter extends AgentFilter | undefined>(filter: Filter): Filter {
+    return filter?.within === undefined
+      ? filter
+      : { ...filter, within: this.#named(filter.within) };
   }
 
   #namedFor(method: string): NamedClient {
@@ -459,7 +458,7 @@ export abstract class MeshFacade {
   async restart(address: string, options?: RestartOptions): Promise<RestartResult> {
     const { listeners } = this.#mainServices;
     const result = await this.#services.actors.restart(
-      this.#withoutChildPath(address),
+      this.#named(address),
       serviceOptions("restart", options),
     );
     if (result.restarted > 0) listeners.emit("restart", { address, restarted: result.restarted });
@@ -471,6 +470,6 @@ export abstract class MeshFacade {
   }
 
   async kill(target: string): Promise<void> {
-    await this.#services.actors.kill(this.#withoutChildPath(target));
+    await this.#services.actors.kill(this.#named(target));
   }
 }

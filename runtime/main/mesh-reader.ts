@@ -1,6 +1,6 @@
-import { childRows } from "../../actors/inspection/census.ts";
 import type { StatusReader } from "../../actors/inspection/status.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
+import { childRows } from "../../actors/thread/census.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
 import { UnknownActorError } from "../../api/actor/errors.ts";
 import type { AgentFilter, AgentListFilter, ListedAgent } from "../../api/mesh/inspection-api.ts";

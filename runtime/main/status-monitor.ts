@@ -1,13 +1,13 @@
+import type { DeadLetterStore } from "../../actors/inspection/dead-letters.ts";
+import type { Incidents } from "../../actors/inspection/incidents.ts";
+import type { StatusReader } from "../../actors/inspection/status.ts";
 import {
   countChildren,
   countExpectedInactive,
   countFreeNamedRows,
   countIsolated,
   countOutOfService,
-} from "../../actors/inspection/census.ts";
-import type { DeadLetterStore } from "../../actors/inspection/dead-letters.ts";
-import type { Incidents } from "../../actors/inspection/incidents.ts";
-import type { StatusReader } from "../../actors/inspection/status.ts";
+} from "../../actors/thread/census.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { Peers } from "../../api/mesh/peers.ts";
 import type { MeshStatus } from "../../api/mesh/status-api.ts";

@@ -3,7 +3,7 @@ import type { ThreadContext } from "../../actors/thread/context.ts";
 import { MeshStoppedError } from "../../api/actor/errors.ts";
 import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
 import { emptiedLeadOf } from "../../coordination/registry/place-departures.ts";
-import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
+import { addressOf, ownerOfName } from "../../coordination/topology/address.ts";
 import type { MeshRoutes } from "../../operations/orchestrator/mesh-routes.ts";
 import type { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
 import { logFailure } from "../../platform/log-failure.ts";
@@ -96,7 +96,7 @@ export class VacatedPlaces {
     const { freezer, thread, listeners } = this.#services;
     return freezer.parts
       .list()
-      .filter(({ scope }) => rows.has(indexOfAddress(thread.view.topology, scope)))
+      .filter(({ scope }) => rows.has(ownerOfName(thread.view.topology, scope)))
       .map(async ({ scope }) => {
         // The rows have no turns to resume, so their workers' answers are not awaited.
         listeners.emit("thawed", await freezer.parts.thaw(scope, 0));

@@ -4,7 +4,7 @@ import { MeshStoppedError } from "../../api/actor/errors.ts";
 import { knownOptions } from "../../api/actor/known-options.ts";
 import type { RemoteKind } from "../../api/named/devices.ts";
 import type { MemberChanges, Services } from "../../api/named/services.ts";
-import { FROZEN_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
+import { AVOIDED_MARKS, FROZEN_MARKS } from "../../coordination/routing/routes.ts";
 import type { Members, RemoteKindSettings } from "../../named/remote/protocol.ts";
 import type { LocalDevices } from "../../network/devices/hub/hub.ts";
 import type { ServiceFleet } from "../../network/services/fleet.ts";
@@ -14,7 +14,7 @@ import type { MainServices } from "../main/main-services.ts";
 import type { DeviceDirectory } from "./device-directory.ts";
 
 /** The marks that an operator sets. The others are the mesh's own reactions to trouble. */
-const OPERATOR_MARKS = RouteMark.AGENT | RouteMark.CLUSTER | RouteMark.SECTOR | FROZEN_MARKS;
+const OPERATOR_MARKS = AVOIDED_MARKS | FROZEN_MARKS;
 
 /** Whether a service of this node is frozen or routed around. The short pause for a snapshot does not count. */
 export function isUnderMaintenance(

@@ -3,7 +3,7 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { MARK_READY, MARK_SENT, markIn } from "../../coordination/registry/operation-mark.ts";
 import { FLAG_ACTS } from "../../coordination/registry/registry.ts";
-import { FROZEN_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
+import { AVOIDED_MARKS, FROZEN_MARKS } from "../../coordination/routing/routes.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
 import type { Gather } from "../../operations/orchestrator/gather.ts";
 import { pauseOn } from "../../platform/promises.ts";
@@ -11,9 +11,6 @@ import type { Scheduler } from "../../platform/scheduler.ts";
 
 /** Time that devices get to confirm a withdrawal, and the time between two checks, ms. */
 const [CONFIRM_MS, CHECK_MS] = [2000, 10];
-
-/** The marks that `route.avoid` sets. */
-const ROUTE_MARKS = RouteMark.AGENT | RouteMark.CLUSTER | RouteMark.SECTOR;
 
 /** The planned acts of this node's devices and services. */
 export interface DeviceActs {
@@ -54,7 +51,7 @@ export class OutsideActs {
     const isSetAside = (name: string): boolean => {
       if (this.#isAllFrozen || isAvoided(name)) return true;
       const row = routes.isClear ? -1 : (names?.rowOf(name) ?? -1);
-      return row >= 0 && (this.#isFrozen(row) || routes.isAvoided(row, ~ROUTE_MARKS));
+      return row >= 0 && (this.#isFrozen(row) || routes.isAvoided(row, ~AVOIDED_MARKS));
     };
     deviceActs()?.follow(isSetAside);
   }

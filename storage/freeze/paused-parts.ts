@@ -45,9 +45,11 @@ export class PausedParts {
 
   /** The number of distinct agents in all parts, which may overlap. */
   get agents(): number {
-    const { state } = this.#view.registry;
+    const { registry, placement } = this.#view;
     const paused = this.#pausedRows();
-    const inRows = paused.filter((isPaused, row) => isPaused === 1 && !isOver(state[row])).length;
+    const inRows = paused.filter(
+      (isPaused, row) => isPaused === 1 && placement[row] !== 0 && !isOver(registry.state[row]),
+    ).length;
     return inRows + this.#names().filter((name) => !this.#isInRows(name, paused)).length;
   }
 
@@ -153,7 +155,9 @@ export class PausedParts {
 
   /** The requests that tell a part's workers of a change, each with its target. */
   #requestsFor({ scope, ranges }: Part, verb: "pause" | "resume"): [number, Request][] {
-    if (!isName(this.#view, scope)) return ranges.map(({ from, to }) => [from, { verb, from, to }]);
+    // A role has agents on other nodes too, which freeze their own.
+    const local = ranges.filter(({ from }) => this.#view.placement[from] !== 0);
+    if (!isName(this.#view, scope)) return local.map(({ from, to }) => [from, { verb, from, to }]);
     return [[coordinatorOfName(this.#view.topology, scope), { verb: "sync-frozen", name: scope }]];
   }
 
@@ -168,7 +172,11 @@ export class PausedParts {
       const row = this.#view.names?.rowOf(name) ?? -1;
       if (row >= 0) rows[row] = 1;
     }
-    return this.#count(ranges, rows);
+    const { placement } = this.#view;
+    return this.#count(
+      ranges.filter(({ from }) => placement[from] !== 0),
+      rows,
+    );
   }
 
   /** Rewrites the bits of all parts, because parts may overlap. */

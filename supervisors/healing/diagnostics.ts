@@ -1,6 +1,6 @@
-import { childRows } from "../../actors/inspection/census.ts";
 import type { StatusReader } from "../../actors/inspection/status.ts";
 import { addressIn, isName, rowIn } from "../../actors/thread/addresses.ts";
+import { childRows } from "../../actors/thread/census.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
 import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
@@ -21,6 +21,7 @@ import {
   clusterAddress,
   indexOfAddress,
   isAtOrBelow,
+  isTreeSelection,
   sectorAddress,
   withoutTreeName,
 } from "../../coordination/topology/address.ts";
@@ -101,13 +102,28 @@ function namedScope(view: ThreadView, target: string): HealScope {
   };
 }
 
+/** The scope of a role or a group on this node. Only a group has its clusters' breakers. */
+function roleScope({ topology, placement }: ThreadView, target: string): HealScope {
+  const ranges = selectRange(topology, target).filter(({ from }) => placement[from] !== 0);
+  const isGroup = topology.tree?.layout.some(({ name }) => name === target);
+  return {
+    target,
+    ranges,
+    threads: new Set(ranges.map(({ from }) => placement[from])),
+    places: ranges.map(({ from }) =>
+      isGroup ? clusterAddress(topology, clusterOf(topology, from)) : addressOf(topology, from),
+    ),
+  };
+}
+
 /**
- * Parses a target: `auto`, a case-insensitive address, a name, `kind:*` or `worker-1`. Throws UnknownActorError for
+ * Parses a target: `auto`, a case-insensitive address, a role, a name, `kind:*` or `worker-1`. Throws UnknownActorError for
  * anything else.
  */
 export function scopeOf({ view, plan }: ThreadContext, given: string): HealScope {
   if (isName(view, given)) return namedScope(view, given);
   const { topology, placement } = view;
+  if (isTreeSelection(topology, given)) return roleScope(view, given);
   const target = indexOfAddress(topology, given) < 0 ? given.toLowerCase() : given;
   const all = selectRange(topology, "orchestrator");
   const thread = threadOfWorker(target, plan.threads, given);

@@ -3,7 +3,7 @@ import {
   countFreeNamedRows,
   countIsolated,
   isMember,
-} from "../../actors/inspection/census.ts";
+} from "../../actors/thread/census.ts";
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { ModeStatus, Modes } from "../../api/services/mode-api.ts";
 import { ACTIVE } from "../../coordination/registry/agent-state.ts";

@@ -1,10 +1,11 @@
 // Sites that spawn probes as children, and sensors. Garbage makes a probe or a sensor throw.
-import { defineAgent, ready } from "../../dist/index.js";
+import { defineAgent, ready, refuse } from "../../dist/index.js";
 
 export const sensor = defineAgent({
   init: () => ({ handled: 0 }),
   receive(state, reading) {
     if (reading === "garbage") throw new Error("unreadable reading");
+    if (reading === "stale") throw refuse("STALE", "the reading is too old");
     return ready(++state.handled);
   },
 });

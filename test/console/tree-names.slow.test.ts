@@ -45,7 +45,7 @@ test("each name shows its own agents' trouble, and no other", async () => {
   expect(await page("tree till")).toContain("3/4 active");
   expect(await page("incident cab99")).toContain("in one of the clusters cab07, north");
   expect(await page("heal north --dry-run")).toContain("north is HEALTHY");
-  for (const line of ["conflicts --agent line", "freeze line --dry-run", "kill line --dry-run"])
+  for (const line of ["conflicts --agent line", "kill line --dry-run"])
     expect(await run(line)).toEqual({ code: 1, text: expect.stringContaining("line-1/printer") });
 });
 

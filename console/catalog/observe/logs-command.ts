@@ -24,8 +24,9 @@ import { escapeControls, escapeLines } from "../../terminal/text-width.ts";
 const LEVELS: readonly LogEntryLevel[] = ["debug", "info", "warn", "error"];
 const COLOURS = { debug: "dim", info: "green", warn: "yellow", error: "red" } as const;
 const DEFAULT_LIMIT = 50;
-const ADDRESS = /^(?:sector|worker|spawned)-\d[\w/-]*$/;
-const TREE_NAME = /^[A-Za-z_][\w/-]*$/;
+const ADDRESS = /^(?:sector|worker|spawned)-\d[\p{L}\p{N}_.@+/-]*$/u;
+/** Also the path of a child. */
+const TREE_NAME = /^[A-Za-z_][\w/-]*(?:\/[\p{L}\p{N}_.@+-]+)?$/u;
 
 /** `logs [address] [--level L] [--since D] [--grep TEXT] [--limit N]`. */
 export const logsCommand: MeshCommand = meshCommand({
@@ -100,7 +101,7 @@ function noAddress(about: string): string {
 
 /** Matches an address, a name or a kind (`lamp:*`) in a line: sector-1 is not sector-12, nor lamp:a lamp:ab. */
 function patternOf(about: string): RegExp {
-  if (!NAME.test(about)) return new RegExp(`${about}(?!\\d)`);
+  if (!NAME.test(about)) return new RegExp(`${RegExp.escape(about)}(?!\\d)`);
   const isKind = about.endsWith(":*");
   // A line's fields are JSON.
   const written = JSON.stringify(isKind ? about.slice(0, -1) : about).slice(1, -1);

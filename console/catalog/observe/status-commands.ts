@@ -1,7 +1,7 @@
 /** Commands that show the whole mesh: status, tree, top. They read only shared memory. */
 
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
-import { isTreeSelection } from "../../../coordination/topology/address.ts";
+import { indexOfAddress, isTreeSelection } from "../../../coordination/topology/address.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import {
   addressArgument,
@@ -9,7 +9,7 @@ import {
   choiceOption,
   countOption,
 } from "../../command/parameters.ts";
-import { GROUP_OR_NAME, groupOrName, needsTree } from "../../command/values.ts";
+import { GROUP_OR_NAME, group, groupOrName, needsTree } from "../../command/values.ts";
 import { childrenWithin } from "../../reports/child-counts.ts";
 import { concernsOf } from "../../reports/concerns.ts";
 import { kindsOf } from "../../reports/kind-counts.ts";
@@ -38,13 +38,19 @@ import { usageError } from "../../terminal/exit.ts";
 
 /** Without a tree, a plain word is wrong usage. The parser cannot tell, because it does not know the mesh. */
 function checkPlace({ topology }: Mesh, command: string, field: string, place?: string): void {
-  if (topology.tree === undefined && place !== undefined && needsTree(place))
+  if (
+    topology.tree === undefined &&
+    place !== undefined &&
+    needsTree(place) &&
+    indexOfAddress(topology, place) < 0
+  )
     throw usageError(command, `${field}: expected ${GROUP_OR_NAME}, got "${place}"`, field);
 }
 
 /** Whether a target names agents by themselves, and not through their sector or cluster. */
 function isOfAgents({ topology }: Mesh, target: string): boolean {
-  const isAgent = needsTree(target) && target.includes("/");
+  const isAgent =
+    /^spawned-\d/.test(target) || (target.includes("/") && !group().safeParse(target).success);
   return target.includes(":") || isAgent || isTreeSelection(topology, target);
 }
 

@@ -7,7 +7,11 @@ import type { ClassRecord, Misassignment, OpenTask } from "../../../api/mesh/tas
 import type { Frozen } from "../../../api/services/freeze-api.ts";
 import type { Sender, Why } from "../../../api/services/why-api.ts";
 import type { AgentHealth } from "../../../coordination/registry/agent-health.ts";
-import { withoutTreeName } from "../../../coordination/topology/address.ts";
+import {
+  isInTreePart,
+  isTreeSelection,
+  withoutTreeName,
+} from "../../../coordination/topology/address.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { addressArgument } from "../../command/parameters.ts";
 import { addresses } from "../../command/values.ts";
@@ -33,6 +37,8 @@ interface AgentWhy extends Why {
   readonly frozen?: readonly Frozen[];
   /** Only for an agent of a tree, whose name does not tell its sector. */
   readonly numericAddress?: string;
+  /** The avoided roles and groups that it belongs to; absent if there are none. */
+  readonly avoidedAs?: readonly string[];
 }
 
 /** `why` as JSON prints it. */
@@ -131,13 +137,25 @@ async function whyOf(mesh: Mesh, address: string): Promise<AgentWhy> {
   const numericAddress = withoutTreeName(mesh.topology, found.address);
   const why = numericAddress === found.address ? found : { ...found, numericAddress };
   const frozen = await freezesOf(mesh, why.address);
-  return frozen.length === 0 ? why : { ...why, frozen };
+  const avoidedAs = mesh.route
+    .list()
+    .map(({ target }) => target)
+    .filter(
+      (part) =>
+        isTreeSelection(mesh.topology, part) && isInTreePart(mesh.topology, why.address, part),
+    );
+  return {
+    ...why,
+    ...(frozen.length > 0 && { frozen }),
+    ...(avoidedAs.length > 0 && { avoidedAs }),
+  };
 }
 
 function covers(
   { target }: AvoidedRoute,
-  { address, numericAddress = address, agentClass, isUnclassified }: AgentWhy,
+  { address, numericAddress = address, agentClass, isUnclassified, avoidedAs }: AgentWhy,
 ): boolean {
+  if (avoidedAs?.includes(target)) return true;
   if (target.endsWith(":*")) return address.startsWith(target.slice(0, -1));
   if (target === address || (target === agentClass && !isUnclassified)) return true;
   return (

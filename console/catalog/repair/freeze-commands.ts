@@ -7,7 +7,7 @@ import {
   type ThawResult,
 } from "../../../api/services/freeze-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { addressArgument, flagOption } from "../../command/parameters.ts";
+import { flagOption, scopeArgument } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
 import {
   formatBytes,
@@ -24,7 +24,7 @@ const ALL = "all";
 /** `freeze [scope]`. */
 export const freezeCommand: MeshCommand = meshCommand({
   name: "freeze",
-  help: "Pause all agents, or a sector, cluster or agent, between messages, and save the state.",
+  help: "Pause all agents, or a sector, cluster, role or agent, between messages, and save the state.",
   details:
     "Messages stay queued, and TTLs and timers pause. Planned acts are withdrawn from connected devices; the output " +
     "counts the outside agents that may still act. Freezing the whole mesh saves its state to a file under " +
@@ -32,9 +32,9 @@ export const freezeCommand: MeshCommand = meshCommand({
     "memory only, and operations skip it. Exit code 1 if a worker did not pause in time; the output names it, " +
     "and it pauses as soon as it can. Over HTTP and MCP, --to can only name a new file under frozen/.",
   parameters: {
-    scope: addressArgument(
+    scope: scopeArgument(
       text("`all` or an address").optional(),
-      "all (default), or a sector, a cluster, or an agent such as service:auth",
+      "all (default), or a sector, a cluster, a role, or an agent such as service:auth",
     ),
     to: {
       schema: text("the path of a file").optional(),
@@ -119,7 +119,7 @@ export const thawCommand: MeshCommand = meshCommand({
   help: "Resume everything that is frozen, or one part.",
   details: "To resume from the file of a frozen mesh, use start --thaw FILE.",
   parameters: {
-    scope: addressArgument(
+    scope: scopeArgument(
       text("`all` or an address").optional(),
       "all (default), or a part that was frozen separately",
     ),

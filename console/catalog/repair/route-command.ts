@@ -4,8 +4,9 @@ import type { AvoidedRoute } from "../../../api/mesh/operation-api.ts";
 import { hasMembers } from "../../../api/named/devices.ts";
 import { kindOfName } from "../../../api/named/name.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
+import { withTreeName } from "../../../coordination/topology/address.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { addressArgument, choiceArgument, option, textOption } from "../../command/parameters.ts";
+import { choiceArgument, option, scopeArgument, textOption } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
 import { type Barrier, barrierLines, barriersOf } from "../../reports/barriers.ts";
 import { formatMoment } from "../../terminal/format.ts";
@@ -49,9 +50,9 @@ export const routeCommand: MeshCommand = meshCommand({
     "keeps it avoided.",
   parameters: {
     action: choiceArgument(ACTIONS, "list (default), avoid or allow"),
-    target: addressArgument(
+    target: scopeArgument(
       text("an address or an impedance class").optional(),
-      "an address, a name such as service:auth, a kind such as service:*, or an impedance class",
+      "an address, a role, a name such as service:auth, a kind such as service:*, or an impedance class",
     ),
     capability: textOption(
       "name",
@@ -86,23 +87,30 @@ export const routeCommand: MeshCommand = meshCommand({
       refuse("a reason applies only to avoid", "reason");
   },
   run: ({ mesh }, { action = "list", target, capability, reason }): Outcome => {
+    // A program may have given another name of the target.
+    const isOfTarget = (route: AvoidedRoute): boolean =>
+      withTreeName(mesh.topology, route.target) === target;
     // Ignore routes that a conflict owns.
     const before = mesh.route
       .list()
       .filter(({ conflictId }) => conflictId === undefined)
-      .find((route) => route.target === target && route.capability === capability);
+      .find((route) => isOfTarget(route) && route.capability === capability);
     switch (action) {
       case "list":
         return { routes: mesh.route.list() };
       case "avoid": {
         const why = (reason ?? before?.reason) || undefined;
         const changed = before === undefined || before.reason !== why;
-        if (changed) mesh.route.avoid(String(target), defined({ capability, reason: why }));
+        if (changed)
+          mesh.route.avoid(before?.target ?? String(target), defined({ capability, reason: why }));
         return { avoided: String(target), capability, before, changed };
       }
       case "allow": {
-        const wasAvoided = mesh.route.allow(String(target), defined({ capability }));
-        const holds = mesh.route.list().filter((route) => route.target === target);
+        const wasAvoided = mesh.route.allow(
+          before?.target ?? String(target),
+          defined({ capability }),
+        );
+        const holds = mesh.route.list().filter(isOfTarget);
         const heldFor = holds.find(({ conflictId }) => conflictId !== undefined)?.conflictId;
         const kind = target?.includes(":") ? `${kindOfName(target)}:*` : undefined;
         const heldWith = mesh.route.list().find((route) => route.target === kind)?.target;

@@ -1,7 +1,12 @@
 /** `keys`: creates, lists, renews and revokes the identities of a mesh. */
 
 import { MeshError } from "../../../api/actor/errors.ts";
-import { addressOf, agentsInScope } from "../../../coordination/topology/address.ts";
+import {
+  addressOf,
+  agentsInScope,
+  withoutTreeName,
+  withTreeName,
+} from "../../../coordination/topology/address.ts";
 import type { IndexRange } from "../../../coordination/topology/placement.ts";
 import { createTopology, type Topology } from "../../../coordination/topology/topology.ts";
 import { systemClock } from "../../../platform/clock.ts";
@@ -167,12 +172,15 @@ async function act(
   if (action === "list" && !hasKeys(dataDir)) return withoutKeys(asked, { sectors: 0, agents: 0 });
   const store = KeyStore.open(dataDir, env);
   const topology = keyedTopology(store.identities.shape);
-  const rows = rowsOf(topology, scope);
+  const rows = rowsOf(topology, scope, running);
+  const named = (address: string): string => (running ? withTreeName(running, address) : address);
   const { agents, by } = action === "rotate" ? store.staying(rows) : NOBODY;
-  const staying = { agents, by: by.map((revoked) => scopeOf(topology, revoked)) };
+  const staying = { agents, by: by.map((revoked) => named(scopeOf(topology, revoked))) };
   if (action === "rotate" && !dryRun) await store.rotate(rows, progress);
   if (action === "revoke" && !dryRun) store.revoke(rows);
-  return { ...outcomeOf(store, asked, rows), staying };
+  const outcome = outcomeOf(store, asked, rows);
+  const identities = outcome.identities.map((each) => ({ ...each, address: named(each.address) }));
+  return { ...outcome, identities, staying };
 }
 
 /** The topology of the next mesh to start, including any growth reserve stored in the data directory. */
@@ -191,12 +199,12 @@ export function keyedTopology(size: StartingSize): Topology {
   return createTopology({ sectors, clustersPerSector, agentsPerCluster, spawnCapacity: 0 });
 }
 
-/** The rows of the agents that a scope names. */
-function rowsOf(topology: Topology, scope: string): IndexRange {
-  const rows = agentsInScope(topology, scope);
+/** The rows of the agents that a scope names. The keys know only rows, so a name of the tree needs the `running` mesh. */
+function rowsOf(topology: Topology, scope: string, running?: Topology): IndexRange {
+  const rows = agentsInScope(topology, running ? withoutTreeName(running, scope) : scope);
   if (rows !== undefined) return rows;
   const size = `${topology.sectors} × ${topology.clustersPerSector} × ${topology.agentsPerCluster}`;
-  const expected = `expected all, or a sector, cluster or agent of ${size}`;
+  const expected = `expected all, or a sector, cluster or agent of ${size}${running ? "" : " (a name of a tree needs a running mesh)"}`;
   throw usageError("keys", `scope: ${expected}, got ${JSON.stringify(scope)}`, "scope");
 }
 

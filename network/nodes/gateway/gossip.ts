@@ -263,8 +263,9 @@ export class Gossip {
 
 function add(status: MeshStatus, counts: NodeCounts): MeshStatus {
   const cascades = [status.lastCascadeMs, counts.lastCascadeMs].filter((ms) => ms !== undefined);
-  // Every node reports a freeze of the whole mesh itself, so add only the other nodes' partial freezes.
-  const parts = (counts.frozen ?? []).filter(({ scope }) => scope !== "all");
+  // Every node reports a freeze of the whole mesh itself, and one of a role, so add only the other nodes' further parts.
+  const known = new Set(["all", ...(status.frozen ?? []).map(({ scope }) => scope)]);
+  const parts = (counts.frozen ?? []).filter(({ scope }) => !known.has(scope));
   const frozen = [...(status.frozen ?? []), ...parts];
   const { tasks } = status;
   const { waiting = 0, running = counts.tasks.open.length } = counts.tasks.counts ?? {};

@@ -1,3 +1,4 @@
+import { homeOfChildPath } from "../../../actors/cell/child-paths.ts";
 import {
   type MovedEvent,
   movedEvent,
@@ -218,12 +219,12 @@ export class NodeEndpoint {
     return true;
   }
 
-  /** The sector that an address is in; −1 for none. */
+  /** The sector that an address or a child's path is in; −1 for none. */
   sectorOf(address: string): number {
     const isName = this.topology.named > 0 && address.includes(":");
     const index = isName
       ? coordinatorOfName(this.topology, address)
-      : indexOfAddress(this.topology, address);
+      : Math.max(indexOfAddress(this.topology, address), homeOfChildPath(this.topology, address));
     return index < 0 ? -1 : sectorOf(this.topology, index);
   }
 

@@ -1,3 +1,4 @@
+import { homeOfChildPath } from "../../../actors/cell/child-paths.ts";
 import { incidentsBelow } from "../../../actors/inspection/incidents.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import { WaitingReceipt } from "../../../api/actor/receipt.ts";
@@ -61,8 +62,10 @@ export function distributedActors(
    * local.
    */
   function remoteActor(address: string): RemoteActor | undefined {
-    if (!address.includes(":")) return remoteChild(address);
-    const node = keyOfName(address) === "*" ? undefined : nodes.remoteHostOf(address);
+    if (!address.includes(":") && homeOfChildPath(admin.topology, address) < 0)
+      return remoteChild(address);
+    const node =
+      address.includes(":") && keyOfName(address) === "*" ? undefined : nodes.remoteHostOf(address);
     return node === undefined ? undefined : { node, address };
   }
 
@@ -169,13 +172,15 @@ export function distributedActors(
       };
     },
 
-    async why(address) {
-      const host = nodes.remoteHostOf(address);
+    async why(given) {
+      const child = remoteChild(given);
+      const address = child?.address ?? given;
+      const host = child?.node ?? nodes.remoteHostOf(address);
       if (host === undefined) return actors.why(address);
       const asked = nodes.ask(host, "why", [address], INSPECT_MS);
       // Do not fall back to local data for a named agent. Gossip carries no agent names, so this node would wrongly
       // report the agent as unloaded or missing.
-      const remote = await (address.includes(":") ? asked : asked.catch(ifSilent));
+      const remote = await (address.includes(":") || child ? asked : asked.catch(ifSilent));
       return remote ? { ...remote, worker: `${host}/${remote.worker}` } : actors.why(address);
     },
   };

@@ -15,7 +15,12 @@ import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { OperationProgress, ResumeOptions } from "../../../api/mesh/operation-api.ts";
 import type { CircuitFailure } from "../../../api/services/circuit-failure.ts";
 import type { Decision, InboxItem } from "../../../api/services/conflict-api.ts";
-import type { FreezeResult, Frozen, ThawResult } from "../../../api/services/freeze-api.ts";
+import type {
+  FreezeOptions,
+  FreezeResult,
+  Frozen,
+  ThawResult,
+} from "../../../api/services/freeze-api.ts";
 import type { HealResult } from "../../../api/services/heal-api.ts";
 import type { ReloadOptions, ReloadResult } from "../../../api/services/reload-api.ts";
 import type {
@@ -129,6 +134,8 @@ export interface Calls {
   "freeze.may-thaw"(): void;
   "freeze.part": Mesh["freeze"];
   "freeze.thaw-part": Mesh["thaw"];
+  "freeze.role"(scope: string, options: FreezeOptions): FreezeResult | null;
+  "freeze.thaw-role"(scope: string): ThawResult | null;
   "freeze.thaw-parts"(): ThawResult;
   "freeze.frozen"(): readonly Frozen[];
 

@@ -106,7 +106,7 @@ export function distributedServices(ports: DistributedPorts): DistributedService
     tasks: distributedTasks(local.tasks, nodes, endpoint.gateway),
     actors: distributedActors(local, nodes, gossip),
     roles: localRoles(local.roles, nodes),
-    healer: distributedHealer(local.healer, nodes),
+    healer: distributedHealer(local.healer, nodes, endpoint.topology),
     reloads: distributedReloads(local.reloads, nodes, later),
   };
 }

@@ -10,6 +10,7 @@ import {
   type ThawResult,
 } from "../../../api/services/freeze-api.ts";
 import { errorText } from "../../../coordination/primitives/values.ts";
+import { isTreeSelection } from "../../../coordination/topology/address.ts";
 import { logFailure } from "../../../platform/log-failure.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import { decodeCut, encodeCut } from "../../../storage/freeze/cut-codec.ts";
@@ -19,6 +20,7 @@ import { assertNoFrozenParts, type Freezer } from "../../../storage/freeze/freez
 import { thawedTogether } from "../../../storage/freeze/paused-parts.ts";
 import type { NodeParts } from "../node-parts.ts";
 import { answered, type NodeClient, type Reply } from "./node-client.ts";
+import { roleFreezes } from "./role-freezes.ts";
 
 const ALL = "all";
 /** How long a freeze or thaw waits for the workers of all nodes, ms. */
@@ -70,6 +72,7 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
   let encodedCut: Buffer = Buffer.alloc(0);
   let frozenCut: JoinedCut | undefined;
   const { freezer, endpoint, nodes, dataDir, later, log } = ports;
+  const roles = roleFreezes(freezer, nodes, endpoint.topology);
   nodes.handle({
     "freeze.steady": () => untilSteady(),
     "freeze.stands": (number) => untilPaused(number),
@@ -116,9 +119,10 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
   async function freeze(scope: string = ALL, options: FreezeOptions = {}): Promise<FreezeResult> {
     if (scope !== ALL) {
       await untilNoLiveCut();
+      const waitsMs = (options.timeoutMs ?? TIMEOUT_MS) + GRACE_MS;
+      if (isTreeSelection(endpoint.topology, scope)) return roles.freeze(scope, options, waitsMs);
       const host = await hostOf(scope);
       if (host === undefined) return freezer.freeze(scope, options);
-      const waitsMs = (options.timeoutMs ?? TIMEOUT_MS) + GRACE_MS;
       return await nodes.ask(host, "freeze.part", [scope, options], waitsMs);
     }
     if (typeof options.file === "string") await assertReplaceable(options.file);
@@ -177,9 +181,10 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
   async function thaw(scope?: string): Promise<ThawResult> {
     await untilNoLiveCut();
     if (scope !== undefined && scope !== ALL) {
+      const waitsMs = TIMEOUT_MS + GRACE_MS;
+      if (isTreeSelection(endpoint.topology, scope)) return roles.thaw(scope, waitsMs);
       const host = await hostOf(scope);
       if (host === undefined) return freezer.thaw(scope);
-      const waitsMs = TIMEOUT_MS + GRACE_MS;
       return await nodes.ask(host, "freeze.thaw-part", [scope], waitsMs);
     }
     if (nodes.joined.config.frozen === null) return thawParts();
@@ -343,6 +348,7 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
 
   /** Thaws all partial freezes on all nodes. Rejects with MESH_NOT_FROZEN if there are none. */
   async function thawParts(): Promise<ThawResult> {
+    await roles.unpublish();
     const { paused } = nodes.joined.config;
     // Wait for moving sectors: the next holder starts them frozen, and only then can thaw them.
     const areHosted = (): boolean => paused.every(({ subject }) => isHosted(subject));

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { SectorPopulation, SharedConfig } from "../../../api/mesh/node-api.ts";
-import { sectorAddress } from "../../../coordination/topology/address.ts";
+import { isTreeSelection, sectorAddress } from "../../../coordination/topology/address.ts";
 import type { NodeParts } from "../node-parts.ts";
 import type { LocalServices } from "./local-services.ts";
 import type { NodeClient } from "./node-client.ts";
@@ -33,7 +33,8 @@ export function openHandover(
       const { isolated, paused } = nodes.joined.config;
       const isInSector = ({ subject }: Part): boolean => endpoint.sectorOf(subject) === sector;
       threats.inherit(isolated.filter(isInSector));
-      freezer.parts.inherit(paused.filter(isInSector));
+      const isOfRole = ({ subject }: Part): boolean => isTreeSelection(endpoint.topology, subject);
+      freezer.parts.inherit(paused.filter((part) => isInSector(part) || isOfRole(part)));
     },
 
     onDeparture(sector: number): void {

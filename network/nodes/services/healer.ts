@@ -1,5 +1,7 @@
 import type { MeshServices } from "../../../api/mesh/mesh-services.ts";
 import type { HealFinding, HealResult } from "../../../api/services/heal-api.ts";
+import { isTreeName, isTreeSelection } from "../../../coordination/topology/address.ts";
+import type { Topology } from "../../../coordination/topology/topology.ts";
 import { WHOLE_MESH } from "../../../supervisors/healing/diagnostics.ts";
 import { MAX_LISTED } from "../../../supervisors/healing/healer.ts";
 import type { NodeClient } from "./node-client.ts";
@@ -8,13 +10,14 @@ import type { NodeClient } from "./node-client.ts";
 const PLAN_MS = 3_000;
 const HEAL_MS = 300_000;
 
-/** The name of a worker as seen from another node. */
-const REMOTE_WORKER = /^([^/:]+)\/(worker-\d+)$/;
+/** The name of a worker or a child as seen from another node. */
+const ON_NODE = /^([^/:]+)\/(worker-\d+|spawned-\d+(?:\/[^/:]+)?)$/;
 
 /** Heals the whole mesh. Each node repairs its own sectors and workers, and the calling node merges the results. */
 export function distributedHealer(
   local: MeshServices["healer"],
   nodes: NodeClient,
+  topology: Topology,
 ): MeshServices["healer"] {
   nodes.handle({ heal: (target, dryRun) => local.heal(target, { dryRun }) });
 
@@ -43,9 +46,14 @@ export function distributedHealer(
   return {
     async heal(given = "auto", { dryRun, onPlan } = {}) {
       const { name, others } = nodes;
-      const [, named, worker] = REMOTE_WORKER.exec(given) ?? [];
-      const target = worker ?? (given.includes(":") ? given : given.toLowerCase());
-      const isMeshWide = WHOLE_MESH.has(target) || target.endsWith(":*");
+      const [, named, own] = ON_NODE.exec(given) ?? [];
+      const keepsCase =
+        given.includes(":") ||
+        isTreeName(topology, given.split("/")[0]) ||
+        /^spawned-|\/agent-\d+\//.test(given);
+      const target = own ?? (keepsCase ? given : given.toLowerCase());
+      const isMeshWide =
+        WHOLE_MESH.has(target) || target.endsWith(":*") || isTreeSelection(topology, target);
       const targets = isMeshWide
         ? [name, ...others]
         : [named ?? nodes.remoteHostOf(target) ?? name];
@@ -78,10 +86,10 @@ function unreachable(target: string, subject: string, why: string): HealResult {
   return { target, dryRun: false, ...found, ...done, elapsedMs: 0 };
 }
 
-/** Prefixes worker names with the node's name. */
+/** Prefixes the names of workers and children with the node's name. */
 function withNodeName(node: string, result: HealResult): HealResult {
   const named = (subject: string): string =>
-    subject.startsWith("worker-") ? `${node}/${subject}` : subject;
+    /^(?:worker|spawned)-\d/.test(subject) ? `${node}/${subject}` : subject;
   return {
     ...result,
     target: named(result.target),

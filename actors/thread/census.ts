@@ -18,7 +18,7 @@ import { HEALTHY_ACTIVE_RATE } from "../../coordination/registry/summary.ts";
 import { CIRCUIT_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
 import { isNamedRow, namedRowsOf } from "../../coordination/topology/topology.ts";
 import { isLiveRow } from "../../coordination/topology/tree.ts";
-import type { ThreadView } from "../thread/memory.ts";
+import type { ThreadView } from "./memory.ts";
 
 /**
  * The rows of this node's children that have not stopped, ascending. `isHome` chooses them by the fixed agent that they

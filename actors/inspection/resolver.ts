@@ -1,0 +1,19 @@
+/** Turns any name that a person gives into the one by which the mesh reports that agent, cluster or sector. */
+import { indexOfAddress, withTreeName } from "../../coordination/topology/address.ts";
+import { homeOfChildPath, rowOfChildPath } from "../cell/child-paths.ts";
+import { addressIn } from "../thread/addresses.ts";
+import type { ThreadView } from "../thread/memory.ts";
+
+/**
+ * A numeric address and a member's short name become the name in the tree, and a child's path becomes its address. Any
+ * other text stays as it is, and so does the path of another node's child, which only that node can resolve. Throws
+ * UnknownActorError for the path of a child that its ancestor does not have.
+ */
+export function resolveName(view: ThreadView, name: string): string {
+  const { topology, placement } = view;
+  const home = homeOfChildPath(topology, name);
+  if (home >= 0) return placement[home] === 0 ? name : addressIn(view, rowOfChildPath(view, name));
+  const inTree = withTreeName(topology, name);
+  // A free place may still show the name of its last member.
+  return indexOfAddress(topology, inTree) === indexOfAddress(topology, name) ? inTree : name;
+}

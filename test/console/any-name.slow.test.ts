@@ -1,0 +1,190 @@
+// Each command takes each name of an agent, and those that repair take roles. On real threads.
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { COMMANDS } from "../../console/cli/commands.ts";
+import { actOf } from "../../console/command/operator-acts.ts";
+import { commandLine, newDirectory, openMesh } from "../support/embedded.ts";
+import { agentModule, call, until } from "../support/mesh.ts";
+import { projectWith } from "../support/project.ts";
+
+const agent = agentModule("depot");
+const tree = { depot: { max: 3, agents: { site: 1, sensor: { max: 3 } } } };
+const [MEMBER, CHILD] = ["depot-oslo/sensor-SN7", "depot-oslo/site/P1"];
+const SENSORS = [MEMBER, "depot-rome/sensor-SN8"];
+
+async function depots(more: object = {}) {
+  const dataDir = newDirectory();
+  const logFile = join(newDirectory(), "log");
+  const mesh = await openMesh({ agent, tree, dataDir, workers: 2, log: "warn", logFile, ...more });
+  for (const key of ["oslo", "rome"]) await mesh.add("depot", key);
+  await mesh.add("depot-oslo/sensor", "SN7");
+  await mesh.add("depot-rome/sensor", "SN8");
+  const run = async (line: string, input?: string) => {
+    const { code, stdout, stderr } = await commandLine(dataDir, line, { input });
+    return { code, text: stderr + stdout };
+  };
+  const json = async (line: string) => JSON.parse((await run(`${line} --json`)).text);
+  const prompt = async (...lines: string[]) => (await run("attach", `${lines.join("\n")}\n`)).text;
+  return { mesh, dataDir, run, json, prompt };
+}
+
+async function crash(mesh, name: string): Promise<void> {
+  const before = mesh.incidents().length;
+  mesh.tell(name, "garbage");
+  await until("the incident", () => mesh.incidents().length > before);
+}
+
+test.each([
+  MEMBER,
+  "sensor-SN7",
+  "sector-1/cluster-1/agent-2",
+  CHILD,
+  "sector-1/cluster-1/agent-1/P1",
+])("each command takes %s", async (name) => {
+  const { mesh, run, json } = await depots();
+  const address = mesh.address(mesh.ref(name));
+  await crash(mesh, name);
+  mesh.tell(name, "stale");
+  await until("its letter", () => mesh.deadLetters.list().length > 0);
+  const lines = [
+    ...[
+      "inspect",
+      "why",
+      "status",
+      "tree",
+      "agents",
+      "logs",
+      "dead-letters --target",
+      "top --within",
+    ],
+    ...["heal", "restart --dry-run", "restart", "freeze", "thaw", "route avoid", "route allow"],
+    ...["kill --dry-run", "kill"],
+  ];
+  for (const line of lines) {
+    const { code, text } = await run(`${line} ${name}`);
+    expect.soft({ code, text: text.toLowerCase() }, line).toEqual({
+      code: 0,
+      text: expect.stringContaining(address.toLowerCase()),
+    });
+  }
+  expect((await run(`logs ${name}`)).text).toContain("unreadable reading");
+  expect((await json(`trace ${name}`)).hops).toMatchObject([{ from: "outside" }]);
+});
+
+test("keys revoke and rotate take the names of a tree", async () => {
+  const { mesh, dataDir, run, json } = await depots();
+  await run("keys init");
+  await mesh.stop();
+  const again = await openMesh({ agent, tree, dataDir, workers: 2, trust: "all" });
+  expect(await json("keys revoke sensor-SN7")).toMatchObject({ scope: MEMBER, agents: 1 });
+  await until("the revocation", () => again.route.revoked().length > 0);
+  expect(again.route.revoked()).toEqual([MEMBER]);
+  expect((await json("keys rotate depot-oslo")).staying.by).toEqual([MEMBER]);
+  expect(await json(`keys rotate ${MEMBER}`)).toMatchObject({
+    staying: { agents: 0 },
+    states: { valid: 1 },
+  });
+});
+
+test("an unknown name is refused with the agents whose key it is, also after a listing", async () => {
+  const { directory } = projectWith({
+    "kinds.js": `import { defineKind } from "mesh-30k";
+export const meter = defineKind({ state: () => ({ n: 0 }), actions: { read(ctx) { ctx.state.n++; } } });`,
+  });
+  const { mesh, run, prompt } = await depots({ kinds: join(directory, "kinds.js") });
+  await mesh.get("meter", "SN7").read();
+  for (const command of ["inspect", "why", "status", "logs", "trace", "heal", "restart", "freeze"])
+    expect
+      .soft((await run(`${command} SN7`)).text, command)
+      .toContain(`unknown, but it is the key of ${MEMBER}, meter:SN7`);
+  expect((await run("inspect P1")).text).toMatch(
+    /key of depot-\w+\/site\/P1, depot-\w+\/site\/P1\n/,
+  );
+  const listing = await prompt("agents");
+  for (const line of [
+    "inspect SN005001",
+    "inspect zanzibar",
+    "restart SN005001",
+    "freeze SN7",
+    "show me the state of SN005001",
+  ]) {
+    const text = await prompt("agents", line);
+    expect.soft(text, line).not.toMatch(/running: (inspect|why)|Shall I/);
+    expect.soft(text.length, line).toBeLessThan(listing.length + 600);
+  }
+});
+
+test("plain words take the path of a child", async () => {
+  const { mesh, prompt } = await depots();
+  await crash(mesh, CHILD);
+  for (const name of [CHILD, mesh.address(mesh.ref(CHILD))]) {
+    expect.soft(await prompt(`why did ${name} restart?`)).toContain("unreadable reading");
+    const [, answer] = (await prompt(`agents ${name}`, "why did it restart?")).split("running:");
+    expect.soft(answer).toContain("unreadable reading");
+  }
+});
+
+test("restart and heal take a role, and leave the other roles alone", async () => {
+  const supervision = { intensity: { maxRestarts: 0 } };
+  const { mesh, json } = await depots({ supervision });
+  expect((await json("restart sensor --dry-run")).agents.touched).toBe(2);
+  for (const name of SENSORS) await call(mesh, name, 1);
+  expect(await json("restart sensor")).toMatchObject({ restarted: 2 });
+  for (const name of SENSORS) expect(await call(mesh, name, 1)).toBe(1);
+  for (const name of [...SENSORS, CHILD]) await crash(mesh, name);
+  expect(await json("heal depot-rome/sensor")).toMatchObject({ replaced: 1, healthy: true });
+  expect(await json("heal sensor")).toMatchObject({ replaced: 1, healthy: true });
+  expect(await json("heal depot")).toMatchObject({ replaced: 1, healthy: true });
+});
+
+test("freeze and thaw take a role, with its later members", async () => {
+  const { mesh, json } = await depots();
+  expect(await json("freeze sensor")).toMatchObject({ scope: "sensor", agents: 2 });
+  await mesh.add("depot-oslo/sensor", "SN9");
+  const names = [...SENSORS, "sensor-SN9"];
+  const answers = Promise.all(names.map((name) => call(mesh, name, 1)));
+  for (const site of ["depot-oslo/site", "depot-rome/site"]) await call(mesh, site, "P9");
+  for (const name of names)
+    expect(await json(`inspect ${name}`)).toMatchObject({
+      handled: 0,
+      frozen: [{ scope: "sensor" }],
+    });
+  expect(await json("thaw sensor")).toMatchObject({ agents: 3, still: [] });
+  expect(await answers).toEqual([1, 1, 1]);
+});
+
+test("route takes roles that overlap, and keeps them through a restart", async () => {
+  const { mesh, dataDir, run } = await depots();
+  const avoided = async (of) =>
+    (await of.listAgents())
+      .filter(({ isAvoided }) => isAvoided)
+      .map(({ agentId }) => agentId)
+      .sort();
+  for (const role of ["sensor", "depot-oslo/sensor"]) await run(`route avoid ${role}`);
+  expect((await run("why sensor-SN8")).text).toContain("as sensor (route list)");
+  expect((await run("status depot-rome")).text).toContain("route allow sensor");
+  await mesh.stop();
+  const again = await openMesh({ agent, tree, dataDir, workers: 2 });
+  expect(await avoided(again)).toEqual(SENSORS);
+  await run("route allow sensor");
+  expect(await avoided(again)).toEqual([MEMBER]);
+});
+
+test("the freeze and the route of a role within a cluster end with that cluster", async () => {
+  const { mesh, run } = await depots();
+  for (const line of ["freeze", "route avoid"]) await run(`${line} depot-oslo/sensor`);
+  await mesh.remove("depot-oslo");
+  expect([mesh.status().frozen, mesh.route.list()]).toEqual([undefined, []]);
+  for (const key of ["oslo", "bern"]) {
+    await mesh.add("depot", key);
+    const { name } = await mesh.add(`depot-${key}/sensor`, key);
+    expect(await call(mesh, name, 1)).toBe(1);
+    expect(await mesh.listAgents({ within: name })).toMatchObject([{ isAvoided: false }]);
+  }
+});
+
+test("the guard against harmful operators counts the agents of a role", async () => {
+  const { mesh } = await depots();
+  const freeze = COMMANDS.find(({ name }) => name === "freeze");
+  expect(actOf(mesh, freeze, { scope: "sensor" }, { name: "ada" }).share).toBe(0.5);
+});
