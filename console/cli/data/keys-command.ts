@@ -26,7 +26,7 @@ import {
   countOption,
   flagOption,
 } from "../../command/parameters.ts";
-import { text } from "../../command/values.ts";
+import { needsTree, text } from "../../command/values.ts";
 import { usageError } from "../../terminal/exit.ts";
 import { formatCount, formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
@@ -204,8 +204,9 @@ function rowsOf(topology: Topology, scope: string, running?: Topology): IndexRan
   const rows = agentsInScope(topology, running ? withoutTreeName(running, scope) : scope);
   if (rows !== undefined) return rows;
   const size = `${topology.sectors} × ${topology.clustersPerSector} × ${topology.agentsPerCluster}`;
-  const expected = `expected all, or a sector, cluster or agent of ${size}${running ? "" : " (a name of a tree needs a running mesh)"}`;
-  throw usageError("keys", `scope: ${expected}, got ${JSON.stringify(scope)}`, "scope");
+  const expected = `expected all, or a sector, cluster or agent of ${size}`;
+  const advice = running || !needsTree(scope) ? "" : "; a name of a tree needs a running mesh";
+  throw usageError("keys", `scope: ${expected}, got ${JSON.stringify(scope)}${advice}`, "scope");
 }
 
 /** The scope that names these rows: the inverse of {@link rowsOf}. */
