@@ -80,7 +80,7 @@ export function httpUrl(): ValueType<URL> {
   );
 }
 
-/** Reads an operation's target time: `now`, `earliest-quorum`, `in 500ms` or ISO 8601. `18:30` becomes its next date. */
+/** Reads an operation's target time: `now`, `earliest-quorum`, `in 500ms` or ISO 8601. A time without a zone gets that of this process. */
 export function arrivalTime(): ValueType<ArrivalTime> {
   return value(
     'now, earliest-quorum, "in 500ms" or a time such as 18:30 or 2030-01-31T12:00:00Z',

@@ -1,8 +1,9 @@
 /** The dialog of "Cascade…": the message or action, the selection, the time and its window, with a forecast. */
 import { isName } from "./address-search.ts";
 import { ask, type Outcome } from "./ask-dialog.ts";
-import { chooser, element, labelled } from "./dom.ts";
+import { chooser, element, labelled, note } from "./dom.ts";
 import type { DashboardSession } from "./session.ts";
+import { typedTimeMs } from "./typed-time.ts";
 import type { FeedHello } from "./wire.ts";
 import { clockTime, count, duration, milliseconds, share } from "./words.ts";
 
@@ -14,6 +15,7 @@ const STRUCTURED = /^(?:\{|\[\s*[[{"']|\[.*\]$)/s;
 const SOON_MS = 10_000;
 /** The pause in typing after which the forecast is renewed, ms. */
 const TYPING_MS = 300;
+const ZONE = new Intl.DateTimeFormat().resolvedOptions().timeZone;
 
 interface Forecast {
   readonly scheduled: number;
@@ -42,7 +44,7 @@ export function askCascade(session: DashboardSession, mesh: FeedHello, nowMs: ()
   const select = field("select", { list: "cascade-selections", value: selections[0] ?? "" });
   const message = field("message");
   const messageLabel = labelled("message", message);
-  const at = field("at", { placeholder: "soonest, or 18:30, or in 10 minutes" });
+  const at = field("at", { placeholder: "soonest, 18:30, 2030-01-31 18:30, or in 10 minutes" });
   const lateness = field("window", { placeholder: "how late it may act: 500ms, or 10 minutes" });
   const verb = chooser(VERBS);
   const strategy = chooser(STRATEGIES);
@@ -100,7 +102,7 @@ export function askCascade(session: DashboardSession, mesh: FeedHello, nowMs: ()
     const { scheduled } = answer.data;
     if (scheduled === undefined) return { ...answer, title };
     const lines = [
-      `Scheduled ${scheduled.id} for ${clockTime(scheduled.arrivalMs, nowMs())}.`,
+      `Scheduled ${scheduled.id} for ${clockTime(scheduled.arrivalMs, nowMs())} (${ZONE}).`,
       "It is listed under Waiting operations, and its result will be under Events.",
       ...(scheduled.isStored ? [] : ["It does not survive a restart of the mesh."]),
     ];
@@ -119,6 +121,7 @@ export function askCascade(session: DashboardSession, mesh: FeedHello, nowMs: ()
       element("datalist", { id: "cascade-selections" }, ...options),
       messageLabel,
       labelled("time", at),
+      note("caption hint", `Times are in ${ZONE}, the zone of this browser.`),
       labelled("window", lateness),
       labelled("verb", verb),
       labelled("strategy", strategy),
@@ -146,16 +149,10 @@ function messageIn(text: string): unknown {
   }
 }
 
-/** A time of day is the next one in the browser's zone, like every time on the page. The mesh may be in another. */
+/** A time without a zone is in the browser's, like every time on the page. The mesh may be in another. */
 function timeIn(text: string, nowMs: number): string {
-  const match = /^([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?$/.exec(text);
-  if (match === null) return text;
-  const [hours, minutes, seconds] = match.slice(1).map((part) => Number(part ?? 0));
-  const now = new Date(nowMs);
-  const onDay = (day: number): Date =>
-    new Date(now.getFullYear(), now.getMonth(), day, hours, minutes, seconds);
-  const today = onDay(now.getDate());
-  return (today > now ? today : onDay(now.getDate() + 1)).toISOString();
+  const atMs = typedTimeMs(text, nowMs);
+  return atMs === undefined ? text : new Date(atMs).toISOString();
 }
 
 function describeForecast(forecast: Forecast, nowMs: number): string {

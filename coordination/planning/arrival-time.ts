@@ -5,7 +5,7 @@ import { parseDurationMs } from "../primitives/duration.ts";
 export const MAX_DATE_MS = 8.64e15;
 
 /**
- * When the agents of an operation should be READY: a time (ms since the epoch, a Date, ISO 8601), `"in 500ms"` (also
+ * When the agents of an operation should be READY: a time (ms since the epoch, a Date, ISO 8601 with a `T` or a space), `"in 500ms"` (also
  * `in 1m30s`, `in 10 minutes`, `in 1 hour and 30 minutes`), `"now"` (as soon as possible, without a plan), or `"earliest-quorum"` (the earliest time by
  * which the quorum is expected to be READY). A time follows the wall clock when that is set, and a delay does not.
  */
@@ -45,8 +45,10 @@ export function readArrivalTime(at: ArrivalTime, nowMs: number, wallOffsetMs = 0
 function dateMs(at: ArrivalTime): number {
   if (typeof at === "number" || at instanceof Date) return Number(at);
   // Date.parse accepts far more than ISO 8601, and inconsistently across engines.
-  const isIso = typeof at === "string" && /^\d{4}-\d\d-\d\dT\d\d:\d\d/.test(at);
-  return isIso && isDayOfMonth(at.slice(0, 10)) ? Date.parse(at) : Number.NaN;
+  const isIso = typeof at === "string" && /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d/.test(at);
+  return isIso && isDayOfMonth(at.slice(0, 10))
+    ? Date.parse(`${at.slice(0, 10)}T${at.slice(11)}`)
+    : Number.NaN;
 }
 
 /** Date.parse takes 30 February for a day in March. */
