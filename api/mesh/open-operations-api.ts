@@ -12,6 +12,13 @@ export interface OpenOperation {
   readonly verb: Verb;
   /** What it calls, if it is a call of `mesh.all` or `mesh.every`. */
   readonly call?: { readonly kind: string; readonly action: string };
+  /**
+   * Its selection, in at most 120 characters. Absent for one that a restart has resumed after it had begun. This and `message` are also
+   * absent after the first 100 operations of another node.
+   */
+  readonly select?: string;
+  /** Its message, or a call's arguments, printed in at most 120 characters. Absent until a schedule's function has made it. */
+  readonly message?: string;
   /** T, ms since the epoch; undefined if it has none. */
   readonly arrivalMs: number | undefined;
   /** How long before T its acts run, ms; absent if they run at T. */

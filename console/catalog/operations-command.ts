@@ -6,7 +6,8 @@ import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choiceArgument, textArgument } from "../command/parameters.ts";
 import { describeT } from "../reports/open-operations.ts";
 import { type OperationList, renderOperationList } from "../reports/operations-table.ts";
-import { formatCount, formatDay } from "../terminal/format.ts";
+import { formatCount, formatDay, present } from "../terminal/format.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 
 interface Reset {
   /** The schedule's name. */
@@ -69,7 +70,9 @@ function describeCancellation({ operations }: Mesh, id: string): string {
       `id: no operation ${JSON.stringify(id)} waits or runs; operations lists the others`,
     );
   const agents = formatCount(found.selected, "agent");
-  return `cancels ${id}, a ${found.kind} of ${agents}; T: ${describeT(found)}`;
+  const { select, message } = found;
+  const what = present([select && `; to: ${select}`, message && `; message: ${message}`]).join("");
+  return `cancels ${id}, a ${found.kind} of ${agents}; T: ${describeT(found)}${escapeControls(what)}`;
 }
 
 function describeReset({ operations }: Mesh, name: string): string {

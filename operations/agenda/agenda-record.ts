@@ -191,8 +191,9 @@ export function recordBefore(
 }
 
 /** What a call with the record's id is compared with. */
-export function askedOf({ operation, request }: AgendaRecord): Asked {
+export function askedOf({ operation, request, options, all }: AgendaRecord): Asked {
   const { payload, verb = "sync", aheadMs } = operation;
   const kind = request.strategy === undefined ? "scatter-gather" : "cascade";
-  return { kind, payload, verb, request, ...defined({ aheadMs: aheadMs || undefined }) };
+  const select = all === undefined ? (options.select ?? "all") : `${all.kind}:*`;
+  return { kind, payload, verb, request, select, ...defined({ aheadMs: aheadMs || undefined }) };
 }

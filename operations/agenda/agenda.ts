@@ -320,6 +320,8 @@ export class Agenda {
     const { open, selector } = this.#ports;
     const begin = (): void => {
       const entry = OperationEntry.resumed(record.request.id, askedOf(record), "waiting");
+      const { payload } = this.#ports.schedules.find(({ name }) => name === record.schedule) ?? {};
+      if (typeof payload !== "function") entry.plannedPayload = payload;
       // Its end is reported by `operationEnded`.
       open.run(entry, undefined, () => this.#runner.run(entry, record)).catch(() => {});
     };

@@ -105,7 +105,9 @@ export class Entrance {
     const { payload, verb, aheadMs } = planOperation(operation, 0);
     const request = requestFactsOf(operation, options, strategy, selector);
     const kind = strategy === undefined ? "scatter-gather" : "cascade";
-    return open.call({ kind, payload, verb, request, ...defined({ aheadMs }) }, options, (entry) =>
+    const select = options.select ?? "all";
+    const asked = { kind, payload, verb, request, select, ...defined({ aheadMs }) } as const;
+    return open.call(asked, options, (entry) =>
       this.admit(this.#admissionOf(call, entry), async (leftMs) => {
         const { signal } = entry.controller;
         if (isBackingUp()) await this.#backupEnded(signal);

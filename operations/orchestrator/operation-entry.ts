@@ -10,6 +10,7 @@ import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { Gather } from "./gather.ts";
 import { progressOf } from "./gather-outcome.ts";
 import type { Asked } from "./operation-request.ts";
+import { type ShownRequest, shownRequest } from "./shown-request.ts";
 
 /** What the callers of an operation get. */
 export type OperationResult = GatherResult | CascadeResult;
@@ -43,6 +44,8 @@ export class OperationEntry {
   asked: Asked;
   phase: OperationPhase;
   known: KnownFacts = { arrivalMs: 0, selected: 0, acted: 0 };
+  /** The fixed payload of its schedule, which `asked` has only once it has begun. */
+  plannedPayload: unknown;
   /** The agents that have yet to catch up. */
   missing: { readonly size: number } | undefined;
   /** Whether it outlasts the process. */
@@ -66,6 +69,9 @@ export class OperationEntry {
   readonly callers: ((reason: Error) => void)[] = [];
   /** The `onProgress` of the calls that have joined it. */
   readonly followers: Set<(progress: OperationProgress) => void> = new Set();
+
+  /** The list is read every second, so its texts are printed once for each `asked`. */
+  #shown: { readonly asked: Asked; readonly texts: ShownRequest } | undefined;
 
   constructor(id: string | undefined, asked: Asked, phase: OperationPhase = "called") {
     this.id = id;
@@ -149,13 +155,17 @@ export class OperationEntry {
     const { id, asked, phase, gathers, known, isStored } = this;
     if (id === undefined || phase === "called") return undefined;
     const missing = this.missing?.size;
+    const call = gathers[0]?.plan.call ?? known.call;
+    if (this.#shown?.asked !== asked)
+      this.#shown = { asked, texts: shownRequest(asked, this.plannedPayload) };
     const hasActsAhead = nowMs < this.arrivalMs - (asked.aheadMs ?? 0);
     return {
       id,
       ...defined({ schedule: asked.request?.schedule }),
       kind: asked.kind,
       verb: asked.verb,
-      ...defined({ call: gathers[0]?.plan.call ?? known.call }),
+      ...defined({ call }),
+      ...this.#shown.texts,
       arrivalMs: this.dateMs(wallOffsetMs),
       ...defined({ aheadMs: asked.aheadMs }),
       state: phase === "waiting" || hasActsAhead ? "waiting" : "running",

@@ -29,6 +29,8 @@ const SELECTION_DIGITS = 16;
 /** The part of an operation by which a call that joins it is checked. */
 export interface Asked extends Pick<OperationPlan, "payload" | "verb" | "request" | "aheadMs"> {
   readonly kind: "cascade" | "scatter-gather";
+  /** As its caller spelled it. Only shown; `request.selection` is what is compared. */
+  readonly select?: Selection;
 }
 
 /** Throws InvalidOptionError unless `id` can be an operation's id. */

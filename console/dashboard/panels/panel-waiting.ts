@@ -17,6 +17,8 @@ interface OpenOperation {
   readonly kind: string;
   readonly verb: string;
   readonly call?: { readonly kind: string; readonly action: string };
+  readonly select?: string;
+  readonly message?: string;
   readonly arrivalMs?: number | null;
   readonly aheadMs?: number;
   readonly state: string;
@@ -91,6 +93,7 @@ export function openWaiting(session: DashboardSession, nowMs: () => number): voi
         cancel,
       ),
       element("div", { class: "caption what" }, describe(operation, nowMs())),
+      requestLine(operation),
       ...(schedule === undefined ? [] : resultLines(schedule, nowMs())),
     );
   }
@@ -105,6 +108,7 @@ export function openWaiting(session: DashboardSession, nowMs: () => number): voi
       body: [
         note("mono", id),
         paragraph(describe(operation, nowMs())),
+        requestLine(operation),
         paragraph("This cannot be undone."),
         operation.schedule !== undefined
           ? paragraph("The later occurrences of a schedule still run.")
@@ -115,6 +119,13 @@ export function openWaiting(session: DashboardSession, nowMs: () => number): voi
   }
 
   poll(REFRESH_MS, refresh);
+}
+
+/** `to pump: { speed: 3 }` */
+function requestLine({ select, message, schedule }: OpenOperation): HTMLElement | undefined {
+  const sent = message ?? (schedule === undefined ? undefined : "made when it begins");
+  const text = [select && `to ${select}`, sent].filter(Boolean).join(": ");
+  return text === "" ? undefined : element("div", { class: "caption what mono" }, text);
 }
 
 function describe(operation: OpenOperation, nowMs: number): string {

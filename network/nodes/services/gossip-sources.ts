@@ -1,4 +1,5 @@
 import type { NodeCounts } from "../../../api/mesh/node-api.ts";
+import type { OpenOperation } from "../../../api/mesh/operation-api.ts";
 import type { EventBacklog } from "../../../api/services/backlog-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
@@ -14,6 +15,8 @@ const MAX_THREATS = 20;
 const MAX_TASKS = 200;
 /** Maximum operations in a node's gossip, in the order of their T. */
 const MAX_OPERATIONS = 500;
+/** The first of them have their selection and message. */
+const MAX_OPERATIONS_WITH_TEXTS = 100;
 
 type Sources = Pick<
   LocalServices,
@@ -67,7 +70,7 @@ function countsOf(local: Sources): NodeCounts {
     circuits: local.circuits.list().slice(0, MAX_CIRCUITS),
     threatList: local.threats.list().slice(0, MAX_THREATS),
     tasks: { open: open.slice(0, MAX_TASKS), finished, paused, counts: status.tasks },
-    operations: local.operations.list().slice(0, MAX_OPERATIONS),
+    operations: local.operations.list().slice(0, MAX_OPERATIONS).map(withFewTexts),
     conflictsLastHour: local.conflictsLastHour(status).own,
     ...defined({ children, threats, frozen, lastCascadeMs, conflictWriter: store?.node }),
     ...(events && { events: withShortName(events) }),
@@ -77,4 +80,9 @@ function countsOf(local: Sources): NodeCounts {
 function withShortName(backlog: EventBacklog): EventBacklog {
   const { oldest } = backlog;
   return { ...backlog, oldest: { ...oldest, name: oldest.name.slice(0, MAX_EVENT_NAME) } };
+}
+
+function withFewTexts(operation: OpenOperation, place: number): OpenOperation {
+  const { select: _, message: __, ...rest } = operation;
+  return place < MAX_OPERATIONS_WITH_TEXTS ? operation : rest;
 }
