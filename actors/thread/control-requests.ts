@@ -345,6 +345,8 @@ export type Request =
 /** A worker's description of one of its agents, as text. */
 export interface InspectReply {
   readonly state: string;
+  /** The agent is not running, and `state` is its snapshot. */
+  readonly isStored?: true;
   readonly children?: Children;
   /** Messages in its stash; absent if there are none. */
   readonly stashed?: number;

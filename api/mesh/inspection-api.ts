@@ -39,9 +39,13 @@ export interface Inspection {
   readonly incidents: readonly Incident[];
   /**
    * The agent's state, printed by its worker, or why the state is unavailable, for example because the worker is
-   * blocked.
+   * blocked. For an agent that is not running, it is the stored snapshot from which a restart continues, with `isStored`.
    */
-  readonly state: { readonly value: string } | { readonly unavailable: string };
+  readonly state:
+    | { readonly value: string; readonly isStored?: true }
+    | { readonly unavailable: string };
+  /** The address is a place without an agent, so the figures mean nothing. */
+  readonly isVacant?: true;
   /** The clock of the external system behind the agent, once it has been measured. */
   readonly clock?: RemoteClockReading;
   readonly cluster?: ClusterSummary;

@@ -144,7 +144,9 @@ export function openFieldInput(field: Field, actions: FieldActions): () => void 
     if (agent < 0) return;
     field.cursor = agent;
     field.ask();
-    if (!isFree(field.layout, agent)) actions.open(addressOfAgent(field.layout, agent));
+    // A free place has no address. A tap shows no tip otherwise.
+    if (isFree(field.layout, agent)) announce();
+    else actions.open(addressOfAgent(field.layout, agent));
   }
 
   function zoomAt(factor: number, event: MouseEvent): void {

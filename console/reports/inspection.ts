@@ -31,6 +31,14 @@ export interface InspectionReport extends Inspection {
 
 /** An inspection as a page of facts. */
 export function renderInspection(found: InspectionReport, style: Style): string {
+  if (found.isVacant)
+    return facts(
+      [
+        ["address", style.bold(found.address)],
+        ["state", "vacant"],
+      ],
+      style,
+    );
   const row = found.impedance;
   // Leads and coordinators are internal: they have no registry row, only a summary of their agents.
   const hasRow = found.kind === "agent" || found.kind === "spawned";
@@ -48,7 +56,7 @@ export function renderInspection(found: InspectionReport, style: Style): string 
     ...summaryFacts(found),
     ["policy", found.policy && policyOf(found.policy)],
     ["children", found.children && childLines(found.children, style)],
-    ["own state", ownState(found, style)],
+    ["isStored" in found.state ? "stored state" : "own state", ownState(found, style)],
     ...detailFacts(found),
     ["incidents", incidentLines(found.incidents, style)],
     ["last error", exception ? escapeLines(formatError(exception)) : lastErrorOf(found)],
@@ -224,6 +232,7 @@ const CUT = /\[[A-Z]\w*(?:: null prototype)?\]|\.\.\. \d+ more|…$/;
 function ownState({ state, address }: Inspection, style: Style): string {
   if (!("value" in state)) return style.red(`unavailable: ${escapeControls(state.unavailable)}`);
   const text = escapeLines(state.value, "");
-  if (!CUT.test(state.value)) return text;
+  // `browse` opens only the state of a running agent.
+  if (state.isStored || !CUT.test(state.value)) return text;
   return `${text}\n${style.yellow(`parts are cut; to open them: browse ${typedAddress(address)} --path KEY --path KEY`)}`;
 }

@@ -138,6 +138,11 @@ export function namedAdmin(
     throw new UnknownActorError(address, "an agent: this is an unused row for named agents");
   }
 
+  function isUnusedRow(address: string): boolean {
+    const row = isName(view, address) ? -1 : rowIn(view, address);
+    return row >= 0 && isNamedRow(view.topology, row) && client.table.nameOf(row) === undefined;
+  }
+
   /**
    * Calls `look` with the address of the agent's row. Resolves to undefined if the agent is not active, or if its row
    * changed during the call, because the result may then describe another agent.
@@ -247,6 +252,7 @@ export function namedAdmin(
 
   return {
     async inspect(address: string): Promise<Inspection> {
+      if (isUnusedRow(address)) return { ...(await rows.inspect(address)), isVacant: true };
       const name = nameAt(address);
       if (name === undefined) return rows.inspect(address);
       const live = await atRow(name, (row) => rows.inspect(row));

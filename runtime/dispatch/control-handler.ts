@@ -319,8 +319,11 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
     const head = thread.mailboxes.peek(agent);
     const clock = thread.remotes.clocks.reading(agent);
     const { waitsFor, waitedFor, unreadableState } = cell?.extras ?? {};
+    const isStored =
+      cell?.alive !== true && checkpoints.has(agent) && !isNamedRow(view.topology, agent);
     return {
-      state: printed(cell?.state, MAX_STATE_TEXT),
+      state: printed(isStored ? checkpoints.snapshotOf(agent) : cell?.state, MAX_STATE_TEXT),
+      ...(isStored && { isStored }),
       ...(cell !== undefined && cell.slot !== 0 && { message: messageIn(cell.slot) }),
       ...defined({ waitsFor, waitedFor, unreadableState, clock, children, stashed }),
       ...(head !== EMPTY && { head: messageIn(head) }),

@@ -84,13 +84,16 @@ export class AdminActions {
     const without = (unavailable: string): Inspection => ({ ...base, state: { unavailable } });
     if (kind !== "agent" && kind !== "spawned")
       return without(`${kind}s are run by the mesh and keep no user state`);
+    if (kind === "agent" && thread.view.registry.state[index] === VACANT_SLOT)
+      return { ...without("this place is vacant"), isVacant: true };
     if (isHalted()) return without("the mesh has stopped");
     const reply = await this.requestReport(index);
     if (reply === undefined)
       return without(`${status.workerOf(index)} does not answer: it is blocked or restarting`);
-    const { state, clock, children, stashed } = reply;
+    const { state: value, isStored, clock, children, stashed } = reply;
+    const state = { value, ...defined({ isStored }) };
     const queue = { ...base.queue, ...defined({ stashed }) };
-    return { ...base, queue, state: { value: state }, ...defined({ clock, children }) };
+    return { ...base, queue, state, ...defined({ clock, children }) };
   }
 
   /** The worker's report on an agent; undefined when it does not answer within `INSPECT_MS`. */

@@ -72,7 +72,12 @@ interface Inspection {
   };
   readonly queue: { readonly depth: number; readonly bytes: number };
   readonly incidents: readonly { readonly error: string; readonly decision: string }[];
-  readonly state: { readonly value?: string; readonly unavailable?: string };
+  readonly state: {
+    readonly value?: string;
+    readonly isStored?: true;
+    readonly unavailable?: string;
+  };
+  readonly isVacant?: true;
 }
 
 /** Returns a function that shows an agent, a cluster or a sector in place of the previous one, and focuses the panel. */
@@ -128,8 +133,13 @@ export function agentPanel(
       shown = found.named === undefined ? address : found.address;
       byId("agent-title").textContent = shown;
       fill(byId("agent-up"), ...regionsOf(found, page).map((region) => link(region, page.open)));
-      fill(byId("agent"), ...routingNotes(shown, found, routes), ...contentOf(found, details));
-      showActions(session, shown, isRegion, routes, refresh);
+      if (found.isVacant) {
+        fill(byId("agent"), note("empty", "This place is vacant."));
+        byId("agent-actions").hidden = true;
+      } else {
+        fill(byId("agent"), ...routingNotes(shown, found, routes), ...contentOf(found, details));
+        showActions(session, shown, isRegion, routes, refresh);
+      }
       // With its content it may reach beyond the screen. The focus shows that the user has not moved on.
       if (isNew && document.activeElement === panel && found.named === undefined) reveal(panel);
       isNew = false;
@@ -195,6 +205,7 @@ function contentOf(found: Inspection, details: readonly HTMLElement[]): HTMLElem
   if (isAgent(found)) {
     const own = state.value ?? `unavailable: ${state.unavailable ?? "unknown"}`;
     const printed = element("pre", { "aria-label": "Its own state", tabindex: "0" }, own);
+    if (state.isStored) parts.push(element("h3", {}, "Stored state"));
     // A named agent's data matters more than its measurements.
     if (named === undefined) parts.push(printed);
     else parts.unshift(printed, ...detailsOf(named), element("h3", {}, "Runtime"));
