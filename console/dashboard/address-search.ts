@@ -34,7 +34,7 @@ export function findAddress(typed: string, size: MeshSize): SearchResult {
   if (isName(typed.trimStart())) return { address: typed.trimStart() };
   if (numericAddress(size, typed.trim()) !== typed.trim()) return { address: typed.trim() };
   // A key such as 17 comes before the sector of that number, which has another spelling.
-  const member = findMember(typed.trim(), size);
+  const member = findMember(typed.trim(), size) ?? findDeclaredKey(typed.trim(), size);
   if (member !== undefined) return member;
   const text = typed.trim().toLowerCase();
   if (OTHER_ADDRESS.test(text)) return { address: text };
@@ -63,9 +63,11 @@ export function suggestAddresses(typed: string, size: MeshSize): string[] {
   const names = [
     ...new Set([
       ...membersMatching(typed.trim(), size, (name, wanted) => name === wanted),
+      ...agentsWithKey(typed.trim(), size, (name, wanted) => name === wanted),
       ...treeNamesAfter(typed.trim(), size),
       ...namesOfPart(typed.trim(), size),
       ...membersMatching(typed.trim(), size, (name, wanted) => name.startsWith(wanted)),
+      ...agentsWithKey(typed.trim(), size, (name, wanted) => name.startsWith(wanted)),
     ]),
   ].slice(0, MAX_SUGGESTIONS);
   if (names.length > 0) return names;
@@ -103,6 +105,33 @@ function findMember(text: string, size: MeshSize): SearchResult | undefined {
     .flat()
     .some((part) => text.startsWith(`${part}-`));
   return isMeant && !size.tree.parts.includes(text) ? { error: `No member ${text}.` } : undefined;
+}
+
+/** The agent with this declared key. Several clusters may have it. */
+function findDeclaredKey(text: string, size: MeshSize): SearchResult | undefined {
+  const names = agentsWithKey(text, size, (name, wanted) => name === wanted);
+  const exact = names.filter((name) => name.endsWith(text));
+  const found = exact.length > 0 ? exact : names;
+  if (found.length > 1) return { error: `Several agents have that key: ${found.join(", ")}.` };
+  return found.length === 1 ? { address: found[0] } : undefined;
+}
+
+/** The first agents whose declared key matches a text, in any case. */
+function agentsWithKey(
+  text: string,
+  { tree }: MeshSize,
+  isMatch: (shortName: string, wanted: string) => boolean,
+): string[] {
+  if (tree?.keyedRoles === undefined || text === "") return [];
+  const wanted = tree.keyedRoles.map((role) => `${role}-${text}`.toLowerCase());
+  const ofGroups = tree.agentNames.map((names) =>
+    names.filter((name) => wanted.some((each) => isMatch(name.toLowerCase(), each))),
+  );
+  return tree.clusterNames
+    .flatMap((cluster, index) =>
+      cluster === "" ? [] : ofGroups[tree.groupOf[index]].map((name) => `${cluster}/${name}`),
+    )
+    .slice(0, MAX_SUGGESTIONS);
 }
 
 /** The first members whose short name or key matches a text, in any case. */

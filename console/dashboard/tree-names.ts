@@ -5,6 +5,8 @@ import type { TreeNames } from "../../coordination/topology/tree.ts";
 export interface KnownTree extends TreeNames {
   /** Absent if no group or role has `max`. */
   readonly live?: KnownMembers;
+  /** The roles that are declared with keys; absent if there are none. */
+  readonly keyedRoles?: readonly string[];
 }
 
 /** The parts that have `max`, and their members. */

@@ -15,8 +15,10 @@ export function declaredNamesOf(tree: PlacedTree): KnownTree {
     isLive,
     liveRoles: roles.flatMap((role) => (role.isLive ? role.name : [])),
   }));
+  const keyed = tree.layout.flatMap(({ roles }) => roles.filter(({ keys }) => keys !== undefined));
   return {
     ...names,
+    ...(keyed.length > 0 && { keyedRoles: [...new Set(keyed.map(({ name }) => name))] }),
     clusterNames: names.clusterNames.map((name, cluster) =>
       isLiveCluster(tree, cluster) ? "" : name,
     ),
