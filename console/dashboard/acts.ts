@@ -27,10 +27,12 @@ export function openActs(
   byId("cascade").onclick = () => askCascade(session, mesh, nowMs);
   byId("freeze").onclick = () => askFreeze(session, latest);
   byId("thaw").onclick = () => askThaw(session, latest);
+  const keepFocus = keepFocusAmong([byId("freeze"), byId("thaw"), byId("cascade")]);
   const show = (status?: Status): void => {
     latest = status;
     byId("freeze").hidden = !session.mayRun("freeze") || status?.state === "frozen";
     byId("thaw").hidden = !session.mayRun("thaw") || !status?.frozen?.length;
+    keepFocus();
   };
   byId("cascade").hidden = !session.mayRun("cascade");
   show();
@@ -84,15 +86,36 @@ function askFreeze(session: DashboardSession, now: Status | undefined): void {
   });
 }
 
+/**
+ * Freeze and Thaw hide themselves by what they do, before or after their dialog closes. The other one then gets the focus. Returns the
+ * function to call after either was hidden.
+ */
+function keepFocusAmong(buttons: readonly HTMLElement[]): () => void {
+  const dialog = byId<HTMLDialogElement>("dialog");
+  let opener: HTMLElement | undefined;
+  document.addEventListener("focusin", ({ target }) => {
+    if (!dialog.contains(target as Node)) opener = buttons.find((each) => each === target);
+  });
+  const moveFocus = (): void => {
+    if (opener?.hidden && !dialog.open) buttons.find(({ hidden }) => !hidden)?.focus();
+  };
+  dialog.addEventListener("close", moveFocus);
+  return moveFocus;
+}
+
 function askThaw(session: DashboardSession, now: Status | undefined): void {
-  const waiting = now?.messages.inFlight;
+  const { frozen = [] } = now ?? {};
+  const isAll = frozen.some(({ scope }) => scope === "all");
+  const parts = frozen.map(({ scope, agents }) => `${scope} (${count(agents)} frozen)`);
+  const name = frozen.length === 1 ? frozen[0].scope : `${count(frozen.length)} parts`;
   ask({
-    title: "Thaw the mesh?",
+    title: `Thaw ${isAll ? "the mesh" : name}?`,
     confirm: "Thaw",
     body: [
       paragraph(
-        `Its agents resume where they stopped, with ${waiting === undefined ? "all" : count(waiting)} ` +
-          "queued messages.",
+        isAll
+          ? `Its agents resume where they stopped, with ${count(now?.messages.inFlight)} queued messages.`
+          : `The agents of ${parts.join(", ")} resume where they stopped.`,
       ),
       radiusOf(session, "thaw"),
       commandLine("thaw"),

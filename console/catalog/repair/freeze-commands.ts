@@ -137,9 +137,11 @@ export const thawCommand: MeshCommand = meshCommand({
     // Other nodes report their thaw about a second later, so filter out the thawed scopes here.
     return { ...thawed, frozen, still: frozenIn(mesh).filter((part) => !frozen.includes(part)) };
   },
-  render: ({ scope, agents, stoodMs, still }, style) =>
+  render: ({ agents, stoodMs, frozen, still }, style) =>
     [
-      style.bold(scope === ALL ? "MESH THAWED" : `${scope} THAWED`),
+      style.bold(
+        frozen.length === 0 || frozen.includes(ALL) ? "MESH THAWED" : `${frozen.join(", ")} THAWED`,
+      ),
       `${formatCount(agents, "agent")} resumed after ${formatDuration(stoodMs)}`,
       ...(still.length > 0 ? [`still frozen: ${still.join(", ")}`] : []),
     ].join("\n"),
