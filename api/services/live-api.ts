@@ -4,6 +4,8 @@ import type { ArrivalErrorCounts } from "../../coordination/kpis/kpis.ts";
 import type { OperationKind } from "../../coordination/kpis/operation-record.ts";
 import type { Verb } from "../actor/message.ts";
 import type { ActorRef } from "../actor/ref.ts";
+import type { DeadLetter } from "../mesh/dead-letter-api.ts";
+import type { MeshEvents } from "../mesh/mesh-events.ts";
 
 /** What a cell shows of its agent, as a byte: see {@link Live.cells}. */
 export type CellColumn = "impedance" | "state" | "class" | "operation";
@@ -37,6 +39,11 @@ export interface Live {
   sinceCascadeMs(agents: readonly ActorRef[]): number | undefined;
   /** The last 60 ended operations, oldest first. */
   endedOperations(): readonly EndedOperation[];
+  /**
+   * The operation that has ended last, with the figures of its result: those of all its phases together. One that was cancelled
+   * while it waited does not count. It is the same object until another operation has ended, or this one has its result.
+   */
+  lastOperation(): LastOperation | undefined;
   /** Grows by one with each operation that ends. */
   readonly endedCount: number;
   /** The load of each cluster or sector, vacant ones included, in address order. */
@@ -50,11 +57,13 @@ export interface Live {
   roleLoads(): readonly RoleLoad[];
   /** What has become of each schedule's occurrences, in the order of `schedules`. */
   scheduleCounts(): readonly ScheduleCounts[];
+  /** The last 50 events of each name, oldest first. Incidents are not among them, because `mesh.incidents` has those. */
+  recentEvents(): readonly LiveEvent[];
   /**
-   * Calls `listener` with each later `operationEnded`, and returns the function that removes it. Unlike a listener of `mesh.on`, it
-   * does not take the events that wait for the app's first listener.
+   * Calls `listener` with each later event, and returns the function that removes it. Unlike a listener of `mesh.on`, it
+   * does not take the `operationEnded` events that wait for the app's first listener.
    */
-  watchEnds(listener: (end: OperationEnd) => void): () => void;
+  watchEvents(listener: (event: LiveEvent) => void): () => void;
   /** For each of the ascending `boundsMs`, how many arrivals since the start were less than that from T. */
   arrivalErrorsBelow(boundsMs: readonly number[]): ArrivalErrorCounts;
 }
@@ -101,6 +110,24 @@ export interface RoleLoad {
   /** Restarts in this process, including those of spawned children. */
   readonly restarts: number;
 }
+
+/** The details of a {@link LiveEvent}, by its name. */
+export interface LiveEvents
+  extends Pick<
+    MeshEvents,
+    "restart" | "workerBack" | "circuit" | "quorumMissed" | "mode" | "frozen" | "thawed"
+  > {
+  operationEnded: OperationEnd;
+  /** An operation with `catchUp` was sent again, to `selected` agents that had missed it. */
+  caughtUp: { readonly id: string; readonly ready: number; readonly selected: number };
+  /** A message has become the dead letter `poison`. */
+  poison: Pick<DeadLetter, "id" | "target">;
+}
+
+/** An event for a feed. It has no messages or answers. `atMs` is ms since the epoch. */
+export type LiveEvent<Name extends keyof LiveEvents = keyof LiveEvents> = {
+  [Each in Name]: { readonly name: Each; readonly atMs: number; readonly detail: LiveEvents[Each] };
+}[Name];
 
 /** What a feed shows of an `operationEnded`. */
 export interface OperationEnd {
@@ -184,6 +211,20 @@ export interface EndedOperation extends LiveOperation {
   readonly isPart?: true;
   /** Undefined for an operation without a T. */
   readonly moments: OperationMoments | undefined;
+}
+
+/** The operation that has ended last. Its `agents.failed` includes those that have refused. */
+export interface LastOperation extends EndedOperation {
+  /** Absent until it has a result, and if it gets none. */
+  readonly result?: {
+    /** Why it has missed its quorum; absent if it has not. */
+    readonly missedQuorum?: string;
+    readonly refused: number;
+    /** The numbers of skipped agents with their reasons, as text; empty if none was skipped. */
+    readonly skips: string;
+    /** It was sent only to agents that had missed it. */
+    readonly isCatchUp?: true;
+  };
 }
 
 /**

@@ -63,7 +63,8 @@ function openDashboard(session: DashboardSession): void {
   let statusMs: number | undefined;
   let health: FeedHealth | undefined;
   let ended: Operation[] = [];
-  let operation: Operation | undefined;
+  let running: Operation | undefined;
+  let last: Operation | undefined;
   let nowMs = 0;
   let lingerTimer = 0;
   const travel = new Travel();
@@ -109,7 +110,7 @@ function openDashboard(session: DashboardSession): void {
     nowMs = message.nowMs ?? nowMs;
     if (message.hello !== undefined) onHello(message.hello);
     if (message.members !== undefined) onMembers(message.members);
-    if (message.events !== undefined) events.add(message.events);
+    if (message.events !== undefined) events.add(message.events, nowMs);
     if (message.samples !== undefined) addSamples(message.samples, message.ended !== undefined);
     if (message.health !== undefined) health = message.health;
     if (message.status !== undefined) onStatus(message.status as Status);
@@ -118,7 +119,9 @@ function openDashboard(session: DashboardSession): void {
     if (message.kinds !== undefined) showKinds?.(message.kinds);
     if (message.kpis !== undefined) showKpis(message.kpis as Record<string, unknown>);
     if (message.ended !== undefined) onEnded(message);
+    if (message.last !== undefined) last = message.last as Operation;
     if (message.operations !== undefined) onOperations(message.operations as Operation[]);
+    if ((message.status ?? message.operations) !== undefined) drawOperation();
   }
 
   function onMembers(changes: readonly MemberChange[]): void {
@@ -143,13 +146,13 @@ function openDashboard(session: DashboardSession): void {
     status = next;
     showLink(isStopped ? "stopped" : "live", statusMs);
     showActs?.(next);
-    drawOperation();
   }
 
   /** Sent once per connection, which may be to another process than before. */
   function onHello(size: FeedHello): void {
     events.clear();
-    operation = undefined;
+    running = undefined;
+    last = undefined;
     health = undefined;
     const shapeNow = JSON.stringify({ ...size, nowMs: 0 });
     shape ??= shapeNow;
@@ -194,28 +197,29 @@ function openDashboard(session: DashboardSession): void {
   }
 
   function drawOperation(): void {
+    const operation = running ?? last;
     document.body.classList.toggle("has-operation", operation !== undefined);
-    showOperation(operation, nowMs, travel, operation && events.remarksOn(operation.id));
+    showOperation(operation, nowMs, travel);
   }
 
   function onEnded(message: FeedMessage): void {
     // Together with a status, `ended` is the full history; otherwise it has only new operations.
     const known = message.status === undefined ? ended : [];
+    // The feed was paused, so the end of the one that ran may have been missed.
+    if (message.status !== undefined) running = undefined;
     ended = [...known, ...(message.ended as readonly Operation[])].slice(-MAX_ENDED_OPERATIONS);
-    operation = ended.at(-1) ?? operation;
-    drawOperation();
     showArrivals(ended, theme);
   }
 
   function onOperations(out: readonly Operation[]): void {
-    if (out.length === 0) {
+    [running] = out;
+    if (running === undefined) {
+      clearTimeout(lingerTimer);
       lingerTimer = window.setTimeout(() => show(selectedView), LINGER_MS);
       return;
     }
     clearTimeout(lingerTimer);
-    [operation] = out;
-    travel.note(operation, nowMs);
-    drawOperation();
+    travel.note(running, nowMs);
     if (follow.checked) show("operation");
   }
 
@@ -265,7 +269,7 @@ async function start(): Promise<void> {
   try {
     const session = await DashboardSession.open();
     const { isEnrolled, hasBreakGlass } = session.login;
-    const isLetIn = session.role !== "none";
+    const isLetIn = session.role !== "none" && !session.wantsSignIn;
     if (session.invitation !== "" || (!isLetIn && (isEnrolled || hasBreakGlass))) {
       openTheme(() => {});
       showEntrance(session);

@@ -112,6 +112,13 @@ export interface Operation {
   readonly endedMs?: number;
   readonly end?: "reported" | "timeout" | "gate-failed" | "aborted" | "mesh-stopped";
   readonly moments?: Moments;
+  /** Only for the last operation, once it has a result. */
+  readonly result?: {
+    readonly missedQuorum?: string;
+    readonly refused: number;
+    readonly skips: string;
+    readonly isCatchUp?: true;
+  };
 }
 
 export interface Moments {

@@ -91,15 +91,13 @@ export interface FeedEvent {
   readonly kind: "incident" | "restart" | "breaker" | "quorum" | "operation" | "mesh";
   readonly severity: "failure" | "warning" | "info";
   readonly title: string;
-  /** An address or a worker; the first one, if there were several. */
+  /** An address, a worker, a schedule or an operation's id; the first one, if there were several. */
   readonly subject?: string;
   /** One line, never a stack trace. */
   readonly detail?: string;
   readonly count: number;
   /** The repeats had more than one subject. */
   readonly isWidespread: boolean;
-  /** For a missed quorum or a scheduled operation: the ids under which `ended` lists the operation. */
-  readonly operationIds?: readonly string[];
 }
 
 /** The load during the `spanMs` before `atMs`. CPU and memory are those of the serving process. */
@@ -125,6 +123,7 @@ export interface FeedSample {
  * - `operations` comes with each frame of cells while any are in flight, and once more when none is left. It leaves out
  *   those that only wait for a distant T.
  * - `ended` first has all remembered operations, then each one as it ends.
+ * - `last` is `mesh.live.lastOperation()`, at first and whenever it has changed.
  * - `events` and `samples` come with `status`: all that are kept if `ended` is present too, otherwise only new ones.
  */
 export interface FeedMessage {
@@ -136,6 +135,7 @@ export interface FeedMessage {
   readonly kinds?: FeedKinds;
   readonly operations?: readonly unknown[];
   readonly ended?: readonly unknown[];
+  readonly last?: unknown;
   readonly events?: readonly FeedEvent[];
   readonly samples?: readonly FeedSample[];
   readonly nowMs?: number;

@@ -21,6 +21,13 @@ export function milliseconds(value: number | null | undefined): string {
   return value < 1_000 ? `${whole.format(value)}ms` : `${(value / 1_000).toFixed(2)}s`;
 }
 
+/** `0.412ms`, `45.7ms`, `1,240ms`: the digits with which the commands print a measurement. */
+export function measured(value: number | null | undefined): string {
+  if (!isFigure(value) || value >= 10_000) return milliseconds(value);
+  if (value === 0 || value >= 100) return `${whole.format(value)}ms`;
+  return `${value.toFixed(value < 1 ? 3 : 1)}ms`;
+}
+
 /** `+0.4ms`, `−4.50s` */
 export function signedMilliseconds(value: number | null | undefined): string {
   return isFigure(value) ? `${value < 0 ? "−" : "+"}${milliseconds(Math.abs(value))}` : "–";

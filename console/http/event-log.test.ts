@@ -1,17 +1,24 @@
 import { expect, test } from "vitest";
 import { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
 import { BY_OPERATOR } from "../../api/services/incident-api.ts";
+import { RecentEvents } from "../../operations/history/recent-events.ts";
 import { KEPT_PER_KIND } from "../dashboard/wire.ts";
 import { EventLog } from "./event-log.ts";
 
 function open() {
-  const live = { endedOperations: () => [], watchEnds: () => () => {} };
-  const mesh = Object.assign(new MeshListeners(), { live });
   const clock = { nowMs: 0 };
+  const recent = new RecentEvents({ nowMs: () => clock.nowMs });
+  const live = {
+    scheduleCounts: () => [],
+    recentEvents: () => recent.list(),
+    watchEvents: (listener) => recent.watchers.on("event", listener),
+  };
+  const mesh = Object.assign(new MeshListeners(), { live, incidents: () => [] });
+  recent.follow(mesh);
   const log = new EventLog(mesh, () => clock.nowMs);
   const fail = (subject, error) => mesh.emit("incident", { subject, error, decision: "restart" });
   const breaker = (action) => mesh.emit("circuit", { action, targetId: "sector-1", reason: "" });
-  return { clock, log, fail, breaker };
+  return { mesh, clock, log, fail, breaker };
 }
 
 test("a burst of one failure is one event with a count, without its stack", () => {
@@ -39,6 +46,15 @@ test("many different failures do not push out a breaker's events, which stay in 
     "breaker opened",
   ]);
   expect(events.at(-1).detail).toMatch(/^499 x{296}…$/);
+});
+
+test("a log that begins later has the last events of each name, in order", () => {
+  const { mesh, breaker } = open();
+  mesh.emit("frozen", { scope: "all" });
+  for (let index = 0; index < 500; index++) breaker(index % 2 === 0 ? "OPEN" : "CLOSE");
+  expect(mesh.live.recentEvents()).toHaveLength(KEPT_PER_KIND + 1);
+  const titles = new EventLog(mesh, () => 0).since(0).map(({ title }) => title);
+  expect([titles[0], titles.at(-1)]).toEqual(["frozen", "breaker closed"]);
 });
 
 test("a kill by an operator is not a failure, and a closed log records nothing", () => {

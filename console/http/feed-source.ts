@@ -5,6 +5,7 @@
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { MeshStatus } from "../../api/mesh/status-api.ts";
+import type { LastOperation } from "../../api/services/live-api.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import {
   CELL_COLUMNS,
@@ -58,6 +59,7 @@ export class FeedSource {
   #kinds: KindTable | undefined;
   #isCounting = false;
   #endedSeen = 0;
+  #lastSeen: LastOperation | undefined;
 
   constructor(mesh: Mesh, nowMs: () => number) {
     this.#mesh = mesh;
@@ -78,6 +80,7 @@ export class FeedSource {
     viewer.message({
       ...this.#status(status),
       ended: plainList(this.#mesh.live.endedOperations()),
+      last: toPlain(this.#mesh.live.lastOperation()),
       events: this.events.since(0),
       samples: this.#load.all,
     });
@@ -89,6 +92,7 @@ export class FeedSource {
     this.#eventsSent = this.events.version;
     this.#load.begin(this.#reading(status));
     this.#endedSeen = this.#mesh.live.endedCount;
+    this.#lastSeen = this.#mesh.live.lastOperation();
     this.#hadOpenOperations = false;
     const slower = Math.max(1, this.#mesh.topology.agents / CELLS_PER_FRAME);
     this.#timers.push(setInterval(() => this.#onFrame(), FRAME_MS * slower).unref());
@@ -185,12 +189,16 @@ export class FeedSource {
     const fresh = live.endedCount - this.#endedSeen;
     const ended = fresh > 0 ? live.endedOperations().slice(-fresh) : [];
     this.#endedSeen = live.endedCount;
-    if (operations.length === 0 && !this.#hadOpenOperations && ended.length === 0) return;
+    const last = live.lastOperation();
+    const isNewLast = last !== this.#lastSeen;
+    this.#lastSeen = last;
+    if (operations.length + ended.length === 0 && !this.#hadOpenOperations && !isNewLast) return;
     this.#hadOpenOperations = operations.length > 0;
     this.#broadcast({
       nowMs: this.#nowMs(),
       operations: plainList(operations),
       ...(ended.length > 0 && { ended: plainList(ended) }),
+      ...(isNewLast && { last: toPlain(last) }),
     });
   }
 

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { p95InPlace, p95Needs, p95OfTop } from "./quantile.ts";
+import { p95InPlace, p95Needs, p95OfTop, selectInPlace } from "./quantile.ts";
 
 /** Values, with the result of Python 3.11's `statistics.quantiles(values, n=20)[18]`. */
 const PYTHON: readonly (readonly [number, readonly number[]])[] = [
@@ -76,4 +76,18 @@ describe("95th percentile", () => {
     expect(p95OfTop(Float64Array.of(7), 1)).toBe(7);
     expect(p95OfTop(new Float64Array(1), 0)).toBe(0);
   });
+});
+
+test("selecting gives what sorting gives, and leaves no smaller value after it", () => {
+  const values = fc.oneof(fc.integer({ min: 0, max: 3 }), fc.double({ min: 0, noNaN: true }));
+  const lists = fc.array(values, { minLength: 1, maxLength: 1_000, size: "max" });
+  fc.assert(
+    fc.property(lists, fc.nat(), (list, number) => {
+      const index = number % list.length;
+      const sorted = Float64Array.from(list).sort();
+      const selected = Float64Array.from(list);
+      expect(selectInPlace(selected, index)).toBe(sorted[index]);
+      expect(selected.slice(index).sort()).toEqual(sorted.slice(index));
+    }),
+  );
 });

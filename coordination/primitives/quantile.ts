@@ -31,6 +31,33 @@ function lowerRank(count: number): number {
   return Math.max(1, Math.min(count - 1, Math.floor((19 * (count + 1)) / 20)));
 }
 
+/** Below this many values, sorting is as fast as selecting. */
+const MIN_SELECTED = 64;
+/** Partitions after which the rest is sorted, which limits the cost of unlucky pivots. */
+const MAX_PARTITIONS = 40;
+
+/** The value that sorting would put at `index`. Reorders `values`, which have no NaN, so that none after `index` is smaller. */
+export function selectInPlace(values: Float64Array, index: number): number {
+  let [low, high] = [0, values.length - 1];
+  for (let round = 0; round < MAX_PARTITIONS && high - low >= MIN_SELECTED; round++) {
+    const pivot = values[(low + high) >>> 1];
+    let [left, right] = [low, high];
+    while (left <= right) {
+      while (values[left] < pivot) left++;
+      while (values[right] > pivot) right--;
+      if (left > right) break;
+      const swapped = values[left];
+      values[left++] = values[right];
+      values[right--] = swapped;
+    }
+    if (index <= right) high = right;
+    else if (index >= left) low = left;
+    else return pivot;
+  }
+  values.subarray(low, high + 1).sort();
+  return values[index];
+}
+
 /** The index of the first item of a sorted list for which `isAfter` is true; the length if there is none. */
 export function firstAfter<T>(sorted: ArrayLike<T>, isAfter: (item: T) => boolean): number {
   let [low, high] = [0, sorted.length];

@@ -40,8 +40,10 @@ import {
 import type { KpiRecorder } from "../orchestrator/kpi-recorder.ts";
 import type { ScatterGather } from "../orchestrator/scatter-gather.ts";
 import { answersOf, isWaiting, nearestFirst, targetMsOf } from "../orchestrator/waiting.ts";
+import type { LastOperationKeeper } from "./last-operation.ts";
 import { LatestOperations } from "./latest-operations.ts";
 import { momentsOf } from "./operation-timings.ts";
+import type { RecentEvents } from "./recent-events.ts";
 import type { ScheduleTally } from "./schedule-tally.ts";
 import type { WaitingRecords } from "./waiting-records.ts";
 
@@ -63,6 +65,13 @@ interface Marked {
   readonly shares: readonly Pick<SectorShare, "sector" | "map">[];
 }
 
+/** What the mesh records for `mesh.live` elsewhere. */
+export interface LiveHistory {
+  readonly schedules: ScheduleTally;
+  readonly events: RecentEvents;
+  readonly last: LastOperationKeeper;
+}
+
 /** Implements `mesh.live`: reads the registry for visualizations, and keeps the results of recent operations. */
 export function liveMesh(
   view: ThreadView,
@@ -70,7 +79,7 @@ export function liveMesh(
   scores: KpiRecorder,
   clock: Clock,
   records: WaitingRecords,
-  schedules: ScheduleTally,
+  { schedules, events, last }: LiveHistory,
 ): Live {
   const { registry, topology } = view;
   const recent: EndedOperation[] = [];
@@ -80,22 +89,20 @@ export function liveMesh(
 
   gathers.watch({
     ended(gather: Gather, end: GatherEnd): void {
-      addEnded({
-        ...describe(gather, true),
-        end,
-        moments: momentsOf(gather),
-        ...(gather.plan.isPart === true && { isPart: true }),
-      });
+      const part = gather.plan.isPart === true && ({ isPart: true } as const);
+      addEnded({ ...describe(gather, true), end, moments: momentsOf([gather]), ...part }, gather);
       if (!waits(gather)) lastRun = markedBy(gather);
       if (end !== "gate-failed" && hasBegun(gather)) latest.add(gather, endedCount, clock.nowMs());
     },
   });
   records.watch(addEnded);
 
-  function addEnded(operation: Omit<EndedOperation, "endedMs">): void {
+  function addEnded(operation: Omit<EndedOperation, "endedMs">, gather?: Gather): void {
     endedCount++;
     if (recent.length === MAX_ENDED) recent.shift();
-    recent.push({ ...operation, endedMs: wallNowMs(clock) });
+    const ended = { ...operation, endedMs: wallNowMs(clock) };
+    recent.push(ended);
+    last.ended(ended, gather);
   }
 
   function waits(gather: Gather): boolean {
@@ -272,7 +279,9 @@ export function liveMesh(
     roleLoads: () => roleLoads(view),
     scheduleCounts: () => schedules.list(),
 
-    watchEnds: (listener) => schedules.watchers.on("ended", listener),
+    lastOperation: () => last.last,
+    recentEvents: () => events.list(),
+    watchEvents: (listener) => events.watchers.on("event", listener),
     arrivalErrorsBelow: (boundsMs) => scores.arrivalErrorsBelow(boundsMs),
   };
 }

@@ -1,5 +1,4 @@
-import type { MomentQuantiles, OperationMoments } from "../../api/services/live-api.ts";
-import { Histogram } from "../../coordination/primitives/histogram.ts";
+import type { OperationMoments } from "../../api/services/live-api.ts";
 import {
   ROW_ACT_ERROR,
   ROW_FLOATS,
@@ -7,53 +6,43 @@ import {
   ROW_READY_ERROR,
   ROW_RELEASE_ERROR,
 } from "../../mailbox/operation-frame.ts";
+import { errorQuantiles } from "../orchestrator/error-summary.ts";
 import type { Gather } from "../orchestrator/gather.ts";
+import { errorsOf } from "../orchestrator/gather-outcome.ts";
 
 /** The histograms span from two seconds before T to one second after it. */
 const FROM_MS = -2000;
 const BIN_MS = 20;
 const BINS = 150;
+const NO_ROWS = new Float32Array(0);
 
-const errors = new Histogram();
-const acts = new Histogram();
-
-/** Histograms of when an operation's agents were sent to, were READY and acted; undefined without a T. */
-export function momentsOf(gather: Gather): OperationMoments | undefined {
-  if (gather.plan.arrivalMs === 0) return undefined;
+/** Histograms of when the agents of an operation's attempts were sent to, were READY and acted; undefined without a T. */
+export function momentsOf(gathers: readonly Gather[]): OperationMoments | undefined {
+  if (gathers[0].plan.arrivalMs === 0) return undefined;
   const released = emptyBins();
-  const ready = emptyBins();
-  const acted = emptyBins();
-  errors.clear();
-  acts.clear();
-  for (const share of gather.shares.values()) {
-    const { rows } = share;
-    if (rows === undefined) continue;
-    const bits = [...share.bits()];
-    for (let at = 0, place = 0; at < rows.length; at += ROW_FLOATS, place++) {
-      const readyError = rows[at + ROW_READY_ERROR];
-      const actError = rows[at + ROW_ACT_ERROR];
-      const releaseError = rows[at + ROW_RELEASE_ERROR];
-      if (!Number.isNaN(releaseError)) released[binOf(releaseError - rows[at + ROW_LEAD])]++;
-      // Agents in CONFLICT have a time too, so check the state.
-      if (!Number.isNaN(readyError) && share.stateOf(bits[place]) === 1) {
-        ready[binOf(readyError)]++;
-        errors.add(Math.abs(readyError));
+  for (const { shares } of gathers)
+    for (const { rows = NO_ROWS } of shares.values())
+      for (let at = 0; at < rows.length; at += ROW_FLOATS) {
+        const releaseError = rows[at + ROW_RELEASE_ERROR];
+        if (!Number.isNaN(releaseError)) released[binOf(releaseError - rows[at + ROW_LEAD])]++;
       }
-      if (!Number.isNaN(actError)) {
-        acted[binOf(actError)]++;
-        acts.add(Math.abs(actError));
-      }
-    }
-  }
+  const readyErrors = errorsOf(gathers, ROW_READY_ERROR);
+  const actErrors = errorsOf(gathers, ROW_ACT_ERROR);
   return {
     fromMs: FROM_MS,
     binMs: BIN_MS,
     released,
-    ready,
-    acted,
-    readyError: quantilesOf(errors),
-    actError: quantilesOf(acts),
+    ready: binsOf(readyErrors),
+    acted: binsOf(actErrors),
+    readyError: errorQuantiles(readyErrors),
+    actError: errorQuantiles(actErrors),
   };
+}
+
+function binsOf(errors: Float64Array): number[] {
+  const bins = emptyBins();
+  for (let at = 0; at < errors.length; at++) bins[binOf(errors[at])]++;
+  return bins;
 }
 
 function emptyBins(): number[] {
@@ -63,12 +52,4 @@ function emptyBins(): number[] {
 function binOf(ms: number): number {
   const bin = Math.floor((ms - FROM_MS) / BIN_MS);
   return bin < 0 ? 0 : bin < BINS ? bin : BINS - 1;
-}
-
-function quantilesOf(histogram: Histogram): MomentQuantiles {
-  return {
-    p50: histogram.quantile(0.5),
-    p90: histogram.quantile(0.9),
-    p99: histogram.quantile(0.99),
-  };
 }

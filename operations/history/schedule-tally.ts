@@ -1,13 +1,11 @@
 import { MeshError } from "../../api/actor/errors.ts";
-import { Listeners } from "../../api/mesh/listeners.ts";
 import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
 import type { ScheduleCounts } from "../../api/services/live-api.ts";
 
 type EndEvent = MeshEvents["operationEnded"];
 
-/** Counts how the occurrences of the declared schedules end, and passes all ends on to the console. */
+/** Counts how the occurrences of the declared schedules end. */
 export class ScheduleTally {
-  readonly watchers: Listeners<{ ended: EndEvent }> = new Listeners();
   readonly #counts: Map<string, ScheduleCounts>;
 
   constructor(schedules: readonly string[]) {
@@ -17,9 +15,7 @@ export class ScheduleTally {
   }
 
   /** Does not count a cancelled occurrence, or an operation that is no occurrence. */
-  add(event: EndEvent): void {
-    const { schedule, result, error } = event;
-    this.watchers.emit("ended", event);
+  add({ schedule, result, error }: EndEvent): void {
     const counts = schedule === undefined ? undefined : this.#counts.get(schedule);
     if (counts === undefined || (error instanceof MeshError && error.code === "MESH_CANCELLED"))
       return;

@@ -220,7 +220,8 @@ export class AttemptRunner {
           this.#ports.score(attempt.kind, attempts, others);
         const unreachable = (): Skip[] => unroutable(view, unfinishedAgents(attempt, ended));
         const report = { gather: ended, end, endedMs, sectors, facts, outcome, nobody, fault };
-        resolve({ ...report, resume, unreachable, score });
+        const isCatchUp = settings.entry?.phase === "catching-up";
+        resolve({ ...(isCatchUp && { isCatchUp }), ...report, resume, unreachable, score });
       };
       const about = aboutOf(attempt, gatherPlan);
       const gather = gathers.scatter(operation, gatherPlan, shares, {

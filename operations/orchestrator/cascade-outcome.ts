@@ -17,6 +17,8 @@ import type { Gather, SectorShare } from "./gather.ts";
 import { gatherOutcome, type OutcomeFacts } from "./gather-outcome.ts";
 import { countSkips, isRoutedAround, type Skip } from "./skips.ts";
 
+type Tiers = Pick<CascadeResult, "sectors" | "clusters">;
+
 /**
  * The result of a cascade: its phases combined, and its progress on each tier. `unphased` are selected agents that are
  * in no phase.
@@ -29,17 +31,28 @@ export function cascadeOutcome(
   unphased: readonly Skip[] = [],
 ): CascadeResult {
   const whole = phases.length === 0 ? ended[0].outcome : wholeOf(ended, unphased);
-  const tiers = ended.map(tiersOf);
   const { addressed, ready, conflict, elapsedMs } = whole;
   return withOwn(whole, {
     status: ended.some(({ end }) => end === "gate-failed") ? "FAILED_AT_SECTOR" : whole.status,
     strategy,
     phases,
     people,
-    sectors: furthest(tiers.map(({ sectors }) => sectors)),
-    clusters: furthest(tiers.map(({ clusters }) => clusters)),
+    ...furthestTiers(ended),
     agents: { expected: addressed, reached: ready + conflict, elapsedMs },
   });
+}
+
+/** The figures of an operation's attempts together, as {@link cascadeOutcome} has them. */
+export function combinedOutcome(ended: readonly Ended[]): GatherResult & Tiers {
+  return withOwn(ended.length === 1 ? ended[0].outcome : wholeOf(ended, []), furthestTiers(ended));
+}
+
+function furthestTiers(ended: readonly Ended[]): Tiers {
+  const tiers = ended.map(tiersOf);
+  return {
+    sectors: furthest(tiers.map(({ sectors }) => sectors)),
+    clusters: furthest(tiers.map(({ clusters }) => clusters)),
+  };
 }
 
 /**
@@ -134,7 +147,7 @@ async function resumeOpen(
   return wholeOf(conclude(again), unphased, blocked);
 }
 
-function tiersOf(ended: Ended): Pick<CascadeResult, "sectors" | "clusters"> {
+function tiersOf(ended: Ended): Tiers {
   const { gather, end, sectors, endedMs, facts } = ended;
   const elapsedMs = (atMs: number): number => (atMs > 0 ? atMs : endedMs) - gather.plan.createdMs;
   const shares = [...gather.shares.values()];

@@ -16,6 +16,8 @@ export interface Ended {
   readonly outcome: GatherResult;
   /** Why the attempt was sent to no agent, if so. */
   readonly nobody: MeshError | undefined;
+  /** It was sent only to agents that had missed its operation. */
+  readonly isCatchUp?: true;
   /** The first error that `onProgress` threw. */
   readonly fault: { readonly error: unknown } | undefined;
   /** Retries the unfinished agents. `isLater`: an earlier phase has already used T. */

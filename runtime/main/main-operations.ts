@@ -7,10 +7,12 @@ import { bitsOf } from "../../coordination/registry/capability.ts";
 import { Agenda } from "../../operations/agenda/agenda.ts";
 import { Entrance } from "../../operations/agenda/entrance.ts";
 import { JournalKeeper } from "../../operations/agenda/journal-keeper.ts";
+import { LastOperationKeeper } from "../../operations/history/last-operation.ts";
 import { liveMesh } from "../../operations/history/live.ts";
 import { operationHistory } from "../../operations/history/operation-history.ts";
 import { operationSpans } from "../../operations/history/operation-spans.ts";
 import { PastOperations } from "../../operations/history/past-operations.ts";
+import { RecentEvents } from "../../operations/history/recent-events.ts";
 import { ScheduleTally } from "../../operations/history/schedule-tally.ts";
 import { waitingRecords } from "../../operations/history/waiting-records.ts";
 import { followWallClock } from "../../operations/orchestrator/dated-operations.ts";
@@ -78,6 +80,7 @@ export class MainOperations {
   readonly followWallClock: () => void;
   readonly scores: KpiRecorder;
   readonly live: Live;
+  readonly recentEvents: RecentEvents;
   readonly past: PastOperations;
   readonly traces: MessageTraces;
   /** Resolves when the routes and the agenda, as they are now, are stored. */
@@ -106,7 +109,11 @@ export class MainOperations {
     const records = waitingRecords(() => this.agenda.line, selector);
     const schedules = readSchedules(outside.schedules, wallNowMs(clock));
     const tally = new ScheduleTally(schedules.map(({ name }) => name));
-    this.live = liveMesh(view, gathers, this.scores, clock, records, tally);
+    const events = new RecentEvents(clock);
+    const last = new LastOperationKeeper(events);
+    const history = { schedules: tally, events, last };
+    this.recentEvents = events;
+    this.live = liveMesh(view, gathers, this.scores, clock, records, history);
     const operation = operationHistory(thread, gathers, clock);
     // Watches after `live`, because it reads each operation's result from there.
     this.past = new PastOperations(
@@ -164,6 +171,7 @@ export class MainOperations {
       capabilityBits: (names) => bitsOf(capabilities, names),
       score: (kind, attempts, othersSkipped) => {
         this.scores.operation(kind, attempts, othersSkipped);
+        last.concluded(attempts, othersSkipped);
         const missed = missedQuorumOf(kind, attempts);
         if (missed !== undefined) listeners.emit("quorumMissed", missed);
       },
@@ -179,7 +187,10 @@ export class MainOperations {
       isStopping: () => !main.isRunning(),
       requests,
       listeners,
-      observe: (event) => tally.add(event),
+      observe: (event) => {
+        tally.add(event);
+        events.addEnd(event);
+      },
       onNeverSent: records.ended,
       raise: main.raise,
     });

@@ -78,6 +78,7 @@ export abstract class MeshFacade {
   protected connect(mainServices: MainServices, services: MeshServices): void {
     this.#mainServices = mainServices;
     this.#services = services;
+    mainServices.operations.recentEvents.follow(services.events);
   }
 
   get #ports(): ThreadPorts {

@@ -26,7 +26,7 @@ test("a late viewer gets failures, restarts, breakers and missed quorums, then t
   const events = () => messages.flatMap((message) => message.events ?? []);
   await until("the failure", () => events().some(({ subject }) => subject === AGENT));
   expect(events().filter(({ kind }) => kind === "quorum")).toMatchObject([
-    { severity: "failure", operationIds: [missed.operationId] },
+    { severity: "failure", subject: missed.operationId },
   ]);
   expect(events()).toEqual(
     expect.arrayContaining([

@@ -85,7 +85,15 @@ export class FakeLive implements Live {
     return [{ group: "line", role: "pump", agents: 2, active: 2, messages: 0, restarts: 0 }];
   }
 
-  watchEnds(): ReturnType<Live["watchEnds"]> {
+  lastOperation(): ReturnType<Live["lastOperation"]> {
+    return this.past.at(-1);
+  }
+
+  recentEvents(): ReturnType<Live["recentEvents"]> {
+    return [];
+  }
+
+  watchEvents(): ReturnType<Live["watchEvents"]> {
     return () => {};
   }
 

@@ -8,14 +8,6 @@ import { clockTime, count } from "../words.ts";
 /** A sign as well as a colour, and a word for screen readers. */
 const SIGNS = { failure: "✕", warning: "▲", info: "●" } as const;
 
-/** What is known of an operation besides its counts. */
-export interface OperationRemarks {
-  /** Why it missed its quorum, if it did. */
-  readonly missedQuorum: string | undefined;
-  /** The result of one that has waited for its T, with the reasons for which agents were skipped. */
-  readonly result: string | undefined;
-}
-
 /** Shows events. Rows are added and updated in place, so focus and scroll position survive. */
 export class EventsPanel {
   /** Once it is known: which subjects are names of its tree. */
@@ -39,10 +31,10 @@ export class EventsPanel {
     this.#applyFilter();
   }
 
-  /** Adds new events and updates the count of repeated ones. */
-  add(events: readonly FeedEvent[]): void {
+  /** Adds new events and updates the count of repeated ones. `nowMs` is the mesh's date. */
+  add(events: readonly FeedEvent[], nowMs: number): void {
     for (const event of events.toSorted((a, b) => a.id - b.id)) {
-      const item = this.#rows.get(event.id)?.item ?? this.#prepend(event);
+      const item = this.#rows.get(event.id)?.item ?? this.#prepend(event, nowMs);
       this.#rows.set(event.id, { event, item });
       const others = event.isWidespread ? "and others, " : "";
       const repeats = item.querySelector(".repeats") as HTMLElement;
@@ -52,18 +44,10 @@ export class EventsPanel {
     this.#applyFilter();
   }
 
-  /** What the events say about an operation. */
-  remarksOn(operationId: string): OperationRemarks {
-    const about = [...this.#rows.values()]
-      .map(({ event }) => event)
-      .filter(({ operationIds }) => operationIds?.includes(operationId));
-    return {
-      missedQuorum: about.findLast(({ kind }) => kind === "quorum")?.detail,
-      result: about.findLast(({ kind }) => kind === "operation")?.detail,
-    };
-  }
-
-  #prepend({ severity, kind, atMs, title, subject, detail }: FeedEvent): HTMLElement {
+  #prepend(
+    { severity, kind, atMs, title, subject, detail }: FeedEvent,
+    nowMs: number,
+  ): HTMLElement {
     const item = element(
       "li",
       { "data-severity": severity, "data-kind": kind },
@@ -73,20 +57,21 @@ export class EventsPanel {
         {},
         element("b", {}, title),
         " ",
-        this.#subject(subject),
+        this.#subject(subject, kind !== "operation" && kind !== "quorum"),
         " ",
         element("span", { class: "repeats" }),
         detail ? note("caption", detail) : undefined,
       ),
-      element("time", { datetime: new Date(atMs).toISOString() }, clockTime(atMs)),
+      element("time", { datetime: new Date(atMs).toISOString() }, clockTime(atMs, nowMs)),
     );
     this.#list.prepend(item);
     return item;
   }
 
-  #subject(subject: string | undefined): HTMLElement | undefined {
+  #subject(subject: string | undefined, mayBeAddress: boolean): HTMLElement | undefined {
     if (subject === undefined) return undefined;
-    if (!isAddress(subject, this.size)) return element("span", { class: "mono" }, subject);
+    if (!mayBeAddress || !isAddress(subject, this.size))
+      return element("span", { class: "mono" }, subject);
     const link = element("a", { href: "#agent-panel", class: "mono" }, subject);
     link.addEventListener("click", (event) => {
       event.preventDefault();

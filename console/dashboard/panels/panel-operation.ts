@@ -1,9 +1,8 @@
 /** The latest operation: each tier's progress, the agents in READY, CONFLICT and TRANSIT, and the timing around T. */
 import { byId, element, fill, note } from "../dom.ts";
 import type { Moments, Operation, Quantiles } from "../model.ts";
-import { count, duration, milliseconds, share } from "../words.ts";
+import { count, duration, measured, milliseconds, share } from "../words.ts";
 import { momentsChart } from "./moments-chart.ts";
-import type { OperationRemarks } from "./panel-events.ts";
 import type { Travel } from "./travel-chart.ts";
 
 /** Descriptions of the ways in which an operation can end badly. */
@@ -21,7 +20,6 @@ export function showOperation(
   operation: Operation | undefined,
   nowMs: number,
   travel: Travel,
-  remarks?: OperationRemarks,
 ): void {
   const target = byId("operation");
   if (operation === undefined) {
@@ -29,22 +27,23 @@ export function showOperation(
     fill(target, note("empty", "None yet. ", element("code", {}, example)));
     return;
   }
-  const { moments } = operation;
+  const { moments, result } = operation;
   const width = target.clientWidth || 600;
   fill(
     target,
-    head(operation, nowMs, remarks?.missedQuorum),
+    head(operation, nowMs),
     tiers(operation),
     counts(operation),
-    operation.agents.skipped > 0 && remarks?.result ? note("caption", remarks.result) : undefined,
+    result?.skips ? note("caption", `skipped: ${result.skips}`) : undefined,
     moments === undefined ? travel.chart(operation, width) : momentsChart(moments, width),
     moments === undefined ? undefined : quantiles(moments, operation.hold),
   );
 }
 
-function head(operation: Operation, nowMs: number, missedQuorum: string | undefined): HTMLElement {
-  const { verb, strategy, call } = operation;
-  const name = strategy === "scatter-gather" ? strategy : `${strategy} cascade`;
+function head(operation: Operation, nowMs: number): HTMLElement {
+  const { id, verb, strategy, call, result: { missedQuorum, isCatchUp } = {} } = operation;
+  const sent = strategy === "scatter-gather" ? strategy : `${strategy} cascade`;
+  const name = isCatchUp ? "catch-up" : sent;
   const title = call === undefined ? `${verb} · ${name}` : `all · ${call.kind}.${call.action}`;
   const badge =
     missedQuorum === undefined
@@ -53,7 +52,7 @@ function head(operation: Operation, nowMs: number, missedQuorum: string | undefi
   return element(
     "div",
     { class: "op-head" },
-    element("span", {}, element("b", {}, title), " ", badge),
+    element("span", {}, element("b", { title: id }, title), " ", badge),
     element("span", { class: "mono quiet" }, when(operation, nowMs)),
   );
 }
@@ -62,7 +61,7 @@ function when({ createdMs, arrivalMs, endedMs, end }: Operation, nowMs: number):
   if (endedMs !== undefined) {
     const how = end === undefined || end === "reported" ? "" : `, ${ENDS[end]}`;
     const tookMs = endedMs - createdMs;
-    const took = tookMs < 60_000 ? milliseconds(tookMs) : duration(tookMs);
+    const took = tookMs < 60_000 ? measured(tookMs) : duration(tookMs);
     return `${took}, ${duration(Math.max(0, nowMs - endedMs))} ago${how}`;
   }
   if (arrivalMs === undefined) return "as soon as each can";
@@ -108,8 +107,11 @@ function bar(style: string, size: number, whole: number): HTMLElement {
   return made;
 }
 
-function counts({ agents }: Operation): HTMLElement {
-  const { ready, conflict, skipped, sent, planned, acted, failed } = agents;
+/** As in the result of `cascade`, the agents that failed or refused are among those in TRANSIT. */
+function counts({ agents, result }: Operation): HTMLElement {
+  const { ready, conflict, skipped, sent, planned, acted } = agents;
+  const refused = result?.refused ?? 0;
+  const failed = agents.failed - refused;
   const entry = (part: string, word: string, value: number): HTMLElement =>
     element("span", {}, element("i", { class: `swatch ${part}` }), `${word} ${count(value)}`);
   return element(
@@ -118,16 +120,16 @@ function counts({ agents }: Operation): HTMLElement {
     entry("ready", "READY", ready),
     entry("acted", "acted", acted),
     entry("conflict", "CONFLICT", conflict),
-    entry("sent", "TRANSIT", sent),
+    entry("sent", "TRANSIT", sent + agents.failed),
+    failed > 0 ? entry("failed", "of which failed", failed) : undefined,
+    refused > 0 ? entry("failed", "of which refused", refused) : undefined,
     planned > 0 ? entry("planned", "planned", planned) : undefined,
-    failed > 0 ? entry("failed", "failed", failed) : undefined,
     entry("skipped", "skipped", skipped),
   );
 }
 
 function quantiles({ readyError, actError }: Moments, hold: boolean): HTMLElement {
-  const of = ({ p50, p90, p99 }: Quantiles): string =>
-    [p50, p90, p99].map(milliseconds).join(" · ");
+  const of = ({ p50, p90, p99 }: Quantiles): string => [p50, p90, p99].map(measured).join(" · ");
   const acts = hold ? `, acting ${of(actError)}` : "";
   return note("caption", `off T, p50 · p90 · p99: READY ${of(readyError)}${acts}`);
 }
