@@ -161,7 +161,7 @@ export function openAccount(session: DashboardSession): void {
     account.onclick = () => askInvitation(session);
   } else {
     account.textContent = "Sign in";
-    account.onclick = () => showEntrance(session);
+    account.onclick = () => session.reloadToSignIn();
   }
 }
 

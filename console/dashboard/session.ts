@@ -6,6 +6,8 @@ import type { Login } from "./model.ts";
 import { ACTION_HEADER, type ActionAnswer } from "./wire.ts";
 
 const KEY = "mesh-30k-token";
+/** Set for one load of the page, which then shows the sign-in page. */
+const SIGN_IN_KEY = "mesh-30k-sign-in";
 const ROLES = ["none", "observe", "operate", "admin"];
 const STEP_UP = "CONSOLE_STEP_UP";
 
@@ -71,6 +73,8 @@ export class DashboardSession {
   token: string;
   /** The invitation that the page was opened with; "" without one. */
   readonly invitation: string;
+  /** Whether this load of the page follows {@link reloadToSignIn}. */
+  readonly wantsSignIn: boolean = sessionStorage.getItem(SIGN_IN_KEY) !== null;
   /** Set by {@link refresh}, before `open` hands the session out. */
   login!: Login;
   #commands: readonly CommandEntry[] = [];
@@ -92,6 +96,7 @@ export class DashboardSession {
       history.replaceState(null, "", url);
     }
     const session = new DashboardSession(given ?? sessionStorage.getItem(KEY) ?? "", invitation);
+    sessionStorage.removeItem(SIGN_IN_KEY);
     await session.refresh();
     if (session.login.session == null) return session;
     // A login is enough. Discard the token, so that its access cannot be recovered from this browser.
@@ -191,6 +196,12 @@ export class DashboardSession {
   /** Posts to a path under `/v1/login`. */
   ask(what: string, body: unknown = {}): Promise<unknown> {
     return this.#fetch(`/v1/login${what}`, { body });
+  }
+
+  /** Shows the sign-in page by a reload, which also ends the feed and the polls that write to the dashboard's panels. */
+  reloadToSignIn(): void {
+    sessionStorage.setItem(SIGN_IN_KEY, "1");
+    location.reload();
   }
 
   logout(): Promise<unknown> {

@@ -195,6 +195,15 @@ test("the printed URL becomes read-only, and a killed session gets no more data"
   await page.waitForSelector('#link[data-state="live"]');
   await reads("#account", /^Sign in$/);
   for (const id of ["#cascade", "#freeze"]) assert.isTrue(await page.locator(id).isHidden(), id);
+
+  // The feed must end with the dashboard, or each status would throw for lack of its panel.
+  let feeds = 0;
+  page.on("websocket", () => feeds++);
+  await Promise.all([page.waitForEvent("load"), page.click("#account")]);
+  await reads(".entrance", /Sign in/);
+  assert.equal(feeds, 0);
+  await page.reload();
+  await page.waitForSelector('#link[data-state="live"]');
 });
 
 test("break-glass can view and freeze, in dark mode on a phone", async () => {
