@@ -14,7 +14,10 @@ export const lamp = defineAgent({
     if (message === "conflict") return conflict({ type: "OTHER", expected: 1, received: 2 });
     if (message === "corrupt") state.isCorrupt = true;
     if (message?.level !== undefined) state.level = message.level;
-    if (message?.slowKey === ctx.self.key) await ctx.timers.sleep(40);
+    if (message?.slowAt === state.level) await ctx.timers.sleep(40);
+    if (message?.failAt === state.level) throw new Error("too dim");
     return ready(state.level);
   },
 });
+
+export const post = lamp;

@@ -54,7 +54,7 @@ describe("the list", () => {
     expect(second).toEqual({
       ...{ id: "late", kind: "cascade", verb: "sync", arrivalMs, state: "waiting", isStored: true },
       ...{ selected: 8, ready: 0, conflict: 0, skipped: 0, acted: 0 },
-      ...{ select: "all", message: "'shed'" },
+      ...{ select: "charger", message: "'shed'" },
     });
     await mesh.advance(10 * MINUTE);
     expect((await early).operationId).toBe(first.id);

@@ -179,6 +179,10 @@ export class FakeMesh {
     }));
   }
 
+  incidents(): ReturnType<Mesh["incidents"]> {
+    return [];
+  }
+
   logs(): ReturnType<Mesh["logs"]> {
     return [];
   }
