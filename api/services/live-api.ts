@@ -220,6 +220,8 @@ export interface LastOperation extends EndedOperation {
     /** Why it has missed its quorum; absent if it has not. */
     readonly missedQuorum?: string;
     readonly refused: number;
+    /** A cascade's strategy, as its caller named it. */
+    readonly strategy?: string;
     /** The numbers of skipped agents with their reasons, as text; empty if none was skipped. */
     readonly skips: string;
     /** It was sent only to agents that had missed it. */

@@ -116,6 +116,7 @@ export interface Operation {
   readonly result?: {
     readonly missedQuorum?: string;
     readonly refused: number;
+    readonly strategy?: string;
     readonly skips: string;
     readonly isCatchUp?: true;
   };

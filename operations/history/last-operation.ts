@@ -53,6 +53,7 @@ export class LastOperationKeeper {
       moments: first === final ? first.moments : momentsOf(gathers),
       result: {
         refused,
+        ...defined({ strategy: gathers[0].plan.facts.request?.strategy }),
         skips: describeSkips(skippedBy),
         ...defined({ missedQuorum: missedQuorumOf("cascade", attempts)?.reason, isCatchUp }),
       },

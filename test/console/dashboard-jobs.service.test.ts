@@ -174,6 +174,7 @@ test.each(["wave", "priority-first"])(
     const [reached, clusters] = figures(/clusters +(\d) of (\d)/);
     for (const text of [
       `READY ${quantiles("READY")}, acting ${quantiles("acting")}`,
+      `sync · ${strategy} cascade`,
       `coverage${acted} / 8`,
       `clusters${reached} / ${clusters}`,
       `READY ${ready}acted ${acted}CONFLICT 0TRANSIT ${transit}of which failed 1`,

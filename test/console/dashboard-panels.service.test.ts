@@ -191,7 +191,7 @@ describe("the newest operation", () => {
     const agents = { selected: 24, ...counts, planned: 14, sent: 4, ready: 5, failed: 1 };
     fake.live.past = [{ ...wave, end: "aborted", agents }];
     await open();
-    await reads("#operation", /READY 5.*TRANSIT 4planned 14failed 1/);
+    await reads("#operation", /READY 5.*TRANSIT 5of which failed 1planned 14/);
   });
 });
 

@@ -41,7 +41,8 @@ export function showOperation(
 }
 
 function head(operation: Operation, nowMs: number): HTMLElement {
-  const { id, verb, strategy, call, result: { missedQuorum, isCatchUp } = {} } = operation;
+  const { id, verb, call, result } = operation;
+  const { missedQuorum, isCatchUp, strategy = operation.strategy } = result ?? {};
   const sent = strategy === "scatter-gather" ? strategy : `${strategy} cascade`;
   const name = isCatchUp ? "catch-up" : sent;
   const title = call === undefined ? `${verb} · ${name}` : `all · ${call.kind}.${call.action}`;
