@@ -18,7 +18,7 @@ let browser: Browser;
 let server: HttpServer;
 let fake: FakeMesh;
 let page: Page;
-/** Calls to the commands below, excluding list requests. */
+/** Calls to the commands below, excluding those that only read. */
 let asked: unknown[];
 let items: object[];
 
@@ -32,7 +32,9 @@ beforeEach(async () => {
   fake = new FakeMesh();
   fake.live.bytes = new Uint8Array(24);
   asked = [];
-  items = [{ itemId: "i-1", kind: "approval", text: "<b>Let it go?</b>", state: "open" }];
+  items = [
+    { itemId: "i-1", kind: "approval", text: "<b>Let it go?</b>", state: "open", comments: [] },
+  ];
 });
 
 afterEach(async () => {
@@ -51,7 +53,7 @@ function listing(
     help: `Lists ${name}.`,
     parameters: {
       action: {
-        schema: choice(["list", ...actions]).optional(),
+        schema: choice(["list", "show", ...actions]).optional(),
         help: "what to do",
         value: "action",
       },
@@ -63,6 +65,7 @@ function listing(
     changes: true,
     run: (_, { action = "list", id, comment, by }) => {
       if (action === "list") return list();
+      if (action === "show") return { item: items[0] };
       asked.push({ name, action, id, comment, by });
       items = [];
       return { done: true };
