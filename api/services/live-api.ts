@@ -4,8 +4,9 @@ import type { ArrivalErrorCounts } from "../../coordination/kpis/kpis.ts";
 import type { OperationKind } from "../../coordination/kpis/operation-record.ts";
 import type { Verb } from "../actor/message.ts";
 import type { ActorRef } from "../actor/ref.ts";
-import type { DeadLetter } from "../mesh/dead-letter-api.ts";
-import type { MeshEvents } from "../mesh/mesh-events.ts";
+import type { CircuitEvent } from "./circuit-api.ts";
+import type { Frozen, ThawResult } from "./freeze-api.ts";
+import type { ModeEvent } from "./mode-api.ts";
 
 /** What a cell shows of its agent, as a byte: see {@link Live.cells}. */
 export type CellColumn = "impedance" | "state" | "class" | "operation";
@@ -111,17 +112,26 @@ export interface RoleLoad {
   readonly restarts: number;
 }
 
-/** The details of a {@link LiveEvent}, by its name. */
-export interface LiveEvents
-  extends Pick<
-    MeshEvents,
-    "restart" | "workerBack" | "circuit" | "quorumMissed" | "mode" | "frozen" | "thawed"
-  > {
+/** The details of a {@link LiveEvent}, by its name. Most are those of `mesh.on`. */
+export interface LiveEvents {
+  restart: { readonly address: string; readonly restarted: number };
+  workerBack: { readonly worker: string; readonly afterMs: number; readonly redelivered: number };
+  circuit: CircuitEvent;
+  quorumMissed: {
+    readonly kind: string;
+    readonly operationIds: readonly string[];
+    readonly addressed: number;
+    readonly ready: number;
+    readonly reason: string;
+  };
+  mode: ModeEvent;
+  frozen: Frozen;
+  thawed: ThawResult;
   operationEnded: OperationEnd;
   /** An operation with `catchUp` was sent again, to `selected` agents that had missed it. */
   caughtUp: { readonly id: string; readonly ready: number; readonly selected: number };
   /** A message has become the dead letter `poison`. */
-  poison: Pick<DeadLetter, "id" | "target">;
+  poison: { readonly id: number; readonly target: string };
 }
 
 /** An event for a feed. It has no messages or answers. `atMs` is ms since the epoch. */

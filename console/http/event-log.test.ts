@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
 import { BY_OPERATOR } from "../../api/services/incident-api.ts";
-import { RecentEvents } from "../../operations/history/recent-events.ts";
+import { LiveEventHistory } from "../../operations/history/live-event-history.ts";
 import { KEPT_PER_KIND } from "../dashboard/wire.ts";
 import { EventLog } from "./event-log.ts";
 
 function open() {
   const clock = { nowMs: 0 };
-  const recent = new RecentEvents({ nowMs: () => clock.nowMs });
+  const recent = new LiveEventHistory({ nowMs: () => clock.nowMs });
   const live = {
     scheduleCounts: () => [],
     recentEvents: () => recent.list(),

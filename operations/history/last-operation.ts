@@ -4,16 +4,16 @@ import { defined } from "../../coordination/primitives/values.ts";
 import { combinedOutcome } from "../orchestrator/cascade-outcome.ts";
 import { type Ended, missedQuorumOf } from "../orchestrator/ended.ts";
 import type { Gather } from "../orchestrator/gather.ts";
+import type { LiveEventHistory } from "./live-event-history.ts";
 import { momentsOf } from "./operation-timings.ts";
-import type { RecentEvents } from "./recent-events.ts";
 
 /** Keeps the operation that has ended last: first as its last attempt, and then with the figures that its caller gets. */
 export class LastOperationKeeper {
   last: LastOperation | undefined;
-  readonly #events: RecentEvents;
+  readonly #events: LiveEventHistory;
   readonly #attempts = new WeakMap<Gather, EndedOperation>();
 
-  constructor(events: RecentEvents) {
+  constructor(events: LiveEventHistory) {
     this.#events = events;
   }
 
@@ -46,7 +46,12 @@ export class LastOperationKeeper {
       sectors: { expected: sectors.expected, confirmed: sectors.reached },
       clusters: { expected: clusters.expected, reached: clusters.reached },
       agents: {
-        ...{ selected, planned: 0, sent: transit - failed, ready, conflict, failed },
+        selected,
+        planned: 0,
+        sent: transit - failed,
+        ready,
+        conflict,
+        failed,
         acted: first.hold ? Math.round(result.coverage * result.selected) : 0,
         skipped: result.skipped + people,
       },

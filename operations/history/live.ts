@@ -42,8 +42,8 @@ import type { ScatterGather } from "../orchestrator/scatter-gather.ts";
 import { answersOf, isWaiting, nearestFirst, targetMsOf } from "../orchestrator/waiting.ts";
 import type { LastOperationKeeper } from "./last-operation.ts";
 import { LatestOperations } from "./latest-operations.ts";
+import type { LiveEventHistory } from "./live-event-history.ts";
 import { momentsOf } from "./operation-timings.ts";
-import type { RecentEvents } from "./recent-events.ts";
 import type { ScheduleTally } from "./schedule-tally.ts";
 import type { WaitingRecords } from "./waiting-records.ts";
 
@@ -68,7 +68,7 @@ interface Marked {
 /** What the mesh records for `mesh.live` elsewhere. */
 export interface LiveHistory {
   readonly schedules: ScheduleTally;
-  readonly events: RecentEvents;
+  readonly events: LiveEventHistory;
   readonly last: LastOperationKeeper;
 }
 

@@ -9,10 +9,10 @@ import { Entrance } from "../../operations/agenda/entrance.ts";
 import { JournalKeeper } from "../../operations/agenda/journal-keeper.ts";
 import { LastOperationKeeper } from "../../operations/history/last-operation.ts";
 import { liveMesh } from "../../operations/history/live.ts";
+import { LiveEventHistory } from "../../operations/history/live-event-history.ts";
 import { operationHistory } from "../../operations/history/operation-history.ts";
 import { operationSpans } from "../../operations/history/operation-spans.ts";
 import { PastOperations } from "../../operations/history/past-operations.ts";
-import { RecentEvents } from "../../operations/history/recent-events.ts";
 import { ScheduleTally } from "../../operations/history/schedule-tally.ts";
 import { waitingRecords } from "../../operations/history/waiting-records.ts";
 import { followWallClock } from "../../operations/orchestrator/dated-operations.ts";
@@ -80,7 +80,7 @@ export class MainOperations {
   readonly followWallClock: () => void;
   readonly scores: KpiRecorder;
   readonly live: Live;
-  readonly recentEvents: RecentEvents;
+  readonly recentEvents: LiveEventHistory;
   readonly past: PastOperations;
   readonly traces: MessageTraces;
   /** Resolves when the routes and the agenda, as they are now, are stored. */
@@ -109,7 +109,7 @@ export class MainOperations {
     const records = waitingRecords(() => this.agenda.line, selector);
     const schedules = readSchedules(outside.schedules, wallNowMs(clock));
     const tally = new ScheduleTally(schedules.map(({ name }) => name));
-    const events = new RecentEvents(clock);
+    const events = new LiveEventHistory(clock);
     const last = new LastOperationKeeper(events);
     const history = { schedules: tally, events, last };
     this.recentEvents = events;

@@ -20,7 +20,7 @@ const PLAIN = [
 ] as const;
 
 /** The latest events of a mesh, for a dashboard that is opened after them. */
-export class RecentEvents {
+export class LiveEventHistory {
   readonly watchers: Listeners<{ event: LiveEvent }> = new Listeners();
   readonly #clock: Clock;
   readonly #byName = new Map<keyof LiveEvents, { event: LiveEvent; place: number }[]>();
