@@ -128,10 +128,12 @@ export class ActorHost implements CellHost {
 
   /**
    * Whether the journal is about to record what code outside a turn sends: with the snapshot of a `later`, a suspended turn or
-   * `stopped`, or with the end of a `later`'s message.
+   * `stopped`, with the end of a `later`'s message, or with a new member's first state.
    */
-  #marksOutsideTurn({ behavior, extras, isLoading }: AgentCell): boolean {
-    if (extras === undefined || isLoading) return false;
+  #marksOutsideTurn({ self, behavior, extras, isLoading }: AgentCell): boolean {
+    if (isLoading)
+      return behavior.snapshot !== undefined && this.#parts.lifecycle.starter.firstStarts.has(self);
+    if (extras === undefined) return false;
     if (behavior.snapshot === undefined) return (extras.laters?.unfinished ?? 0) > 0;
     return extras.laters !== undefined || extras.isBesideTurn || extras.isInStoppedHook;
   }

@@ -10,6 +10,10 @@ export class FirstStarts {
     return start.promise;
   }
 
+  has(agent: number): boolean {
+    return this.#starts.has(agent);
+  }
+
   succeed(agent: number): void {
     if (this.#starts.size === 0) return;
     this.#starts.get(agent)?.resolve();

@@ -1,5 +1,6 @@
 import { describeError, type ErrorDetails } from "../../api/actor/error-details.ts";
 import { MeshStoppedError } from "../../api/actor/errors.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 import { isOver, NOT_STARTED, OFFLINE, STARTING } from "../../coordination/registry/agent-state.ts";
 import {
   decodeMember,
@@ -121,18 +122,24 @@ export class MemberRoster {
     return this.#whenRunning(async () => {
       const agents = this.#isLead(row) ? this.#declaredRows(row) : [row];
       await Promise.all(agents.map((agent) => this.#startAgent(agent)));
-      this.#unready.delete(row);
-      for (const agent of agents) this.#saveFirstState(agent);
-      return {};
+      return this.#whenRunning(async () => {
+        this.#unready.delete(row);
+        if (this.#saveFirstStates(agents)) await this.#onDisk(false);
+        return {};
+      });
     });
   }
 
-  /** Otherwise each start until the member's first turn would repeat its `init`, with all that it sends. */
-  #saveFirstState(agent: number): void {
-    const { cells, checkpoints, thread } = this.#parts;
-    const cell = cells.cellOf(agent);
-    if (cell !== undefined && !checkpoints.has(agent)) checkpoints.takeWithCycle(cell);
-    thread.nudge();
+  /** Otherwise a start before a member's first turn would repeat its `init`, with all that it sends. False if none has a state to save. */
+  #saveFirstStates(agents: readonly number[]): boolean {
+    const { cells, checkpoints } = this.#parts;
+    const stored = agents
+      .flatMap((agent) => cells.cellOf(agent) ?? [])
+      .filter(({ handlers }) => handlers.snapshot !== undefined);
+    // An open turn saves the state at its end, and reports a snapshot that fails.
+    for (const cell of stored)
+      if (cell.alive && !cell.busy) attempt(() => checkpoints.take(cell, true));
+    return stored.length > 0;
   }
 
   /** Call when the mesh stops: deletes the members whose `add` is going to reject. */

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import type { Priority } from "../../api/actor/context.ts";
-import { MeshError } from "../../api/actor/errors.ts";
+import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { Receipt } from "../../api/actor/receipt.ts";
 import type { ConflictDetail } from "../../api/actor/result.ts";
 import type {
@@ -143,10 +143,12 @@ export class QuarantineStore implements Quarantine {
       const { value, isMessage } = found.content;
       const { to = isMessage ? "agent" : "caller", by = "operator" } = options;
       if (to === "agent") {
-        const hasLeft = this.#ports.parties?.hasLeft(found.agent, found.origin) === true;
-        const status = hasLeft
-          ? "removed"
-          : await this.#ports.tell(found.agent, value, ORDERED_PRIORITY);
+        if (this.#ports.parties?.hasLeft(found.agent, found.origin) === true)
+          throw new UnknownActorError(
+            found.agent,
+            "the agent of this conflict, which was removed or renamed; release the data to the caller, or discard it",
+          );
+        const status = await this.#ports.tell(found.agent, value, ORDERED_PRIORITY);
         if (status !== "accepted") return { conflictId, delivery: "refused", value };
       }
       const outcome = to === "agent" ? `redelivered to ${found.agent}` : "handed out";

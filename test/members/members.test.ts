@@ -600,3 +600,35 @@ test.each([
 ])("the group %j is refused", async (site, text) => {
   await expect(start({ site })).rejects.toThrow(text);
 });
+
+test("after an add, a crash does not repeat the member's init", async () => {
+  const drawing = defineAgent({
+    init: (ctx) => ({ bornMs: ctx.clock.nowMs() }),
+    receive: (state) => ready(state.bornMs),
+    ...stored,
+  });
+  const mesh = await testMesh({ agent: { hub, sensor: drawing }, tree: ONE_PLACE });
+  await mesh.add("site/sensor", "A");
+  const addedMs = mesh.nowMs;
+  await mesh.crash();
+  expect((await mesh.ask("sensor-A", "born")).value).toBeLessThanOrEqual(addedMs);
+});
+
+test.each([0, 50])(
+  "what an init of %d ms has told is stored with the member's first state",
+  async (initMs) => {
+    const greeting = defineAgent({
+      init(ctx) {
+        ctx.tell("office/hub", "hello");
+        return initMs === 0 ? {} : ctx.timers.sleep(initMs).then(() => ({}));
+      },
+      receive() {},
+      ...stored,
+    });
+    const mesh = await testMesh({ agent: { hub, sensor: greeting }, tree: ONE_PLACE });
+    mesh.tell("office/hub", { workMs: 60_000 }, { volatile: true });
+    await mesh.add("site/sensor", "A");
+    await mesh.crash();
+    expect((await mesh.ask("office/hub", "read")).value).toEqual(["hello"]);
+  },
+);

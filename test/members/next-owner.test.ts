@@ -188,7 +188,7 @@ describe.each(Object.entries({ "a slot of scaling": SCALED, ...MEMBERS }))("%s",
     await mesh.advance(5000);
     const [{ conflictId }] = await mesh.quarantine.list();
     await replace();
-    expect(await mesh.quarantine.release(conflictId)).toMatchObject({ delivery: "refused" });
+    await expect(mesh.quarantine.release(conflictId)).rejects.toThrow("was removed");
   });
 
   test("an undone restart does not bring back the last owner's state", async () => {
@@ -240,7 +240,7 @@ describe.each(Object.entries(MEMBERS))("%s", (_, way) => {
     const [gone, stayed] = [await idOf(way.first), await idOf(way.other)];
     await replace();
     await mesh.crash();
-    expect(await mesh.quarantine.release(gone)).toMatchObject({ delivery: "refused" });
+    await expect(mesh.quarantine.release(gone)).rejects.toThrow("was removed");
     expect(await mesh.conflicts.resolve(gone, { method: "HOLD_AND_REREQUEST" })).toMatchObject({
       outcome: `${way.first} was removed`,
     });
