@@ -8,22 +8,27 @@ import { createMesh, serveMesh } from "../dist/index.js";
 
 const [folder = fileURLToPath(new URL("../docs", import.meta.url))] = process.argv.slice(2);
 const BEFORE = 12;
-const OPERATION = { payload: null, verb: "sync" };
+const OPERATION = { payload: { type: "sync" }, verb: "sync" };
 /** Time before T at which the screenshot is taken, ms. Taking it stalls the mesh for that long. */
 const EARLY_MS = 320;
+/** Estimates settle within two heartbeats, ms. */
+const SETTLE_MS = 10_000;
 const WINDOW = { viewport: { width: 1_440, height: 900 }, colorScheme: "dark" };
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+const firstMs = Date.now() + SETTLE_MS;
+const hourly = (after) => new Date(Number(after) < firstMs ? firstMs : Number(after) + 3_600_000);
 const mesh = await createMesh({
   agent: new URL("../dist/demo/trace-agent.js", import.meta.url),
   log: "silent",
+  schedules: { survey: { at: hourly, select: "sector-1", payload: { type: "report" } } },
 });
 const server = await serveMesh(mesh);
 const browser = await openBrowser();
 
 try {
-  // Estimates settle within two heartbeats.
-  await pause(10_000);
+  await pause(SETTLE_MS);
+  await mesh.restart("sector-7/cluster-4/agent-12");
   const page = await browser.newPage(WINDOW);
   await page.goto(server.url);
   await page.waitForSelector('#link[data-state="live"]');
@@ -33,7 +38,7 @@ try {
     await mesh.cascade(OPERATION, { strategy: "wave" });
     await pause(500);
   }
-  const running = mesh.cascade(OPERATION, { strategy: "wave" });
+  const running = mesh.cascade({ ...OPERATION, id: "resync" }, { strategy: "wave" });
   let out;
   while (out === undefined || out.arrivalMs - Date.now() > EARLY_MS) {
     await pause(2);
