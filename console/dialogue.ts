@@ -19,6 +19,7 @@ import { isForRepl, type TypedLine } from "./command/typed-line.ts";
 import { undoTargetOf } from "./command/undo-entries.ts";
 import { writtenCommand } from "./command/written-command.ts";
 import type { KnownTree } from "./dashboard/tree-names.ts";
+import { askedAbout, type Described, restrictionIn } from "./grammar/described-roles.ts";
 import { LanguageModelError } from "./grammar/language-model.ts";
 import { mayForbid } from "./grammar/negation-guard.ts";
 import { asOvernightOutages } from "./grammar/overnight.ts";
@@ -34,6 +35,7 @@ import {
 } from "./grammar/understand.ts";
 import type { Concern } from "./reports/concerns.ts";
 import { type PlaceReport, suspectsOf } from "./reports/place-report.ts";
+import { findCallFor } from "./state-questions.ts";
 import { errorMessageOf } from "./terminal/exit.ts";
 import type { AgentRow } from "./terminal/row.ts";
 import type { Style } from "./terminal/style.ts";
@@ -71,6 +73,8 @@ const BETWEEN = /(?:\s*[;,]\s*(?:and\s+)?(?:then\s+)?|\s+and\s+then\s+|\s+and\s+
 const AS_TYPED = /["'`]|\s--|\b(?:sector|worker)-\d/;
 /** A command whose first argument is `kind:key`. It is meant as typed, whatever words its key has. */
 const NAMED_ARGUMENT = /^\S+\s+(?:\$?['"])?[\p{L}_$][\p{L}\p{N}_$-]*:(?!\s)/u;
+/** Changes that affect only the agents that need them. */
+const SELF_LIMITING: readonly string[] = ["heal", "thaw"];
 /** Maximum number of agents named in an offer. */
 const MAX_NAMED = 10;
 
@@ -130,9 +134,17 @@ export class Dialogue {
     return said.command !== command.name || !isDeepStrictEqual(said.arguments, typed);
   }
 
+  /** Whether a line is a `find` with a condition, or for a role. As a sentence, it would lose its conditions. */
+  isQuery(line: string): boolean {
+    const [name, role] = line.split(/\s+/);
+    return (
+      name === "find" && (/[<=>]/.test(line) || this.#ports.tree?.parts.includes(role) === true)
+    );
+  }
+
   /** Whether a command line with an unknown address makes sense as a sentence: `freeze it`, `restart everything`. */
   saysElse(line: string): boolean {
-    if (/^find\s.*[<=>]/.test(line)) return false;
+    if (this.isQuery(line)) return false;
     // As a sentence, `kill pump` and `inspect SN7` would lose their only argument.
     const [, word = "", ...more] = line.split(/\s+/);
     if (this.#ports.tree?.parts.includes(word) === true) return false;
@@ -274,13 +286,44 @@ export class Dialogue {
   }
 
   async #handleSentence(sentence: string): Promise<number> {
-    const meanings = this.#interpretations(sentence);
-    if (meanings.length > 0) return this.#follow(meanings);
     const { style, print } = this.#ports;
+    const found = await this.#findOf(sentence);
+    if (found !== undefined) {
+      print(style.dim(`running: ${writtenCommand(found.command, found.args)}`));
+      return (await this.#ports.perform(found)).exitCode;
+    }
+    // The mesh lists children with its other agents.
+    const meanings = this.#interpretations(
+      sentence.replace(/^(which|what|how many) children\b/i, "$1 agents"),
+    );
+    const lost = this.#lostRestriction(sentence, meanings);
+    if (lost !== undefined) {
+      print(
+        `I cannot choose only the ${lost.word} ones, so nothing was changed. List them with \`find ${lost.role} FIELD=VALUE\`, and name each.`,
+      );
+      return 1;
+    }
+    if (meanings.length > 0) return this.#follow(meanings);
     const proposal = await this.#proposed(sentence);
     if (proposal !== undefined) return this.#follow([proposal]);
     print(notUnderstood(this.#read(sentence), style));
     return 1;
+  }
+
+  /** The `find` that answers a question about the states of a role. */
+  async #findOf(sentence: string): Promise<Call | undefined> {
+    const { commands, tree, ask } = this.#ports;
+    const asked = askedAbout(sentence, tree?.parts ?? []);
+    const find = commands.find(({ name }) => name === "find");
+    return asked && find && findCallFor(asked, find, ask);
+  }
+
+  /** What a sentence says about some agents of a role, if its change would affect them all. */
+  #lostRestriction(sentence: string, meanings: readonly Understanding[]): Described | undefined {
+    const restriction = restrictionIn(sentence, this.#ports.tree?.parts ?? []);
+    const isForAll = ({ changes, command, arguments: args }: Understanding): boolean =>
+      changes && !SELF_LIMITING.includes(command ?? "") && targetOf(args) === restriction?.role;
+    return meanings.some(isForAll) ? restriction : undefined;
   }
 
   /** The language model's proposal. It is shown as a command before anything runs. */

@@ -363,7 +363,7 @@ export class Repl {
       return !json && this.#dialogue.saysMore(typed, line) ? undefined : typed;
     } catch (error) {
       // JSON mode accepts only commands.
-      if (!(error instanceof UsageError) || json) throw error;
+      if (!(error instanceof UsageError) || json || this.#dialogue.isQuery(line)) throw error;
       const understood = this.#dialogue.understands(line);
       const isCommand = commands.some(({ name }) => name === line.split(/\s/)[0]);
       // A bare CLI-only command such as `bench` is not a sentence about the last target.

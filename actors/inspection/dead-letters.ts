@@ -13,6 +13,7 @@ import { namesOfMember } from "../../coordination/topology/live-names.ts";
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
+import { mostAffected } from "../../platform/logging/repeat-limit.ts";
 import { ownerStampAt } from "../messaging/owner-stamp.ts";
 import {
   ABANDONED_LETTER,
@@ -43,6 +44,8 @@ import { type StoredLetter, StoredLetters } from "./stored-letters.ts";
 const REPLAYED = 1000;
 /** Length of a summary window, ms. */
 const WINDOW_MS = 60_000;
+/** Targets that a summary counts by name. It names those with the most letters. */
+const MAX_COUNTED_TARGETS = 1000;
 
 /** Letters for these reasons wait for a repair of their agent, which often takes a new deploy. So a stop stores them. */
 const AWAITS_REPAIR: ReadonlySet<DeadLetterReason> = new Set(["failed", "quarantined", "poison"]);
@@ -90,7 +93,11 @@ export interface DeadLetterHost extends AddressView, OffloaderHost {
   onEvicted(count: number): void;
   onLetter(letter: DeadLetter): void;
   /** Called once for each window that had dead letters. */
-  onWindow(counts: Readonly<Partial<Counts>>, windowMs: number): void;
+  onWindow(
+    counts: Readonly<Partial<Counts>>,
+    windowMs: number,
+    agents: Record<string, number>,
+  ): void;
 }
 
 /** Stores undeliverable messages with the reason. It keeps named agents' failed calls, the durable messages and the
@@ -127,6 +134,8 @@ export class DeadLetterStore implements DeadLetters {
   readonly #wholeCalls = new WeakMap<DeadLetter, unknown>();
   #total: Counts = noCounts();
   #window: Counts = noCounts();
+  /** The same by target, for the first {@link MAX_COUNTED_TARGETS}. */
+  readonly #windowTargets = new Map<string, number>();
   #windowSinceMs: number;
   #nextId = 1;
   /** Ids of the most recently replayed or dropped letters. */
@@ -183,6 +192,7 @@ export class DeadLetterStore implements DeadLetters {
     const isStored = Frame.hash(words, word) === STORED_LETTER;
     const callerGaveUp = Frame.hash(words, word) === ABANDONED_LETTER;
     const letter = this.#letterOf(facts, message, isStored, callerGaveUp);
+    this.#countTarget(letter.target, 1 + unlisted);
     if (facts.target >= topology.spawnBase && stamp > 0)
       this.#childRefs.set(letter, refWithTag(topology, facts.target, stamp - 1));
     const isOneWay = Frame.hash(words, word) === ONE_WAY_LETTER;
@@ -198,6 +208,12 @@ export class DeadLetterStore implements DeadLetters {
       this.#recent.add(letter, Frame.length(words, word) - FRAME_BYTES, record);
     }
     this.#host.onLetter(letter);
+  }
+
+  #countTarget(target: string, count: number): void {
+    const before = this.#windowTargets.get(target);
+    if (before !== undefined || this.#windowTargets.size < MAX_COUNTED_TARGETS)
+      this.#windowTargets.set(target, (before ?? 0) + count);
   }
 
   get hasRoomForEvent(): boolean {
@@ -383,7 +399,9 @@ export class DeadLetterStore implements DeadLetters {
     const counts = Object.fromEntries(
       Object.entries(this.#window).filter(([, count]) => count > 0),
     );
-    if (Object.keys(counts).length > 0) this.#host.onWindow(counts, nowMs - this.#windowSinceMs);
+    if (Object.keys(counts).length > 0)
+      this.#host.onWindow(counts, nowMs - this.#windowSinceMs, mostAffected(this.#windowTargets));
+    this.#windowTargets.clear();
     this.#window = noCounts();
     this.#windowSinceMs = nowMs;
   }

@@ -1,9 +1,11 @@
 /** Reads a state as `inspect` shows it, without calling its getters. */
-import { inspect } from "node:util";
+import { inspect, types } from "node:util";
 
 /** What `inspect` prints in place of a value. A class hides its secrets this way. Throws what that class's method throws. */
 export function shownValue(value: unknown): unknown {
   if (typeof value !== "object" || value === null || value instanceof Uint8Array) return value;
+  // Like `inspect`, it runs no trap of a proxy for this.
+  if (types.isProxy(value)) return value;
   const custom: unknown = Reflect.get(value, inspect.custom);
   if (typeof custom !== "function") return value;
   const options = { ...inspect.defaultOptions, stylize: (text: string) => text };

@@ -4,6 +4,7 @@ import { inspect } from "node:util";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { BrowsedEntry, BrowsedPage } from "../../api/named/browse.ts";
 import type { TableKey } from "../../api/named/tables.ts";
+import { shownValue } from "./shown-value.ts";
 
 /** Entries of a page. */
 export const PAGE = 50;
@@ -25,7 +26,7 @@ export function membersPage(
   path: readonly string[],
   from: TableKey = 0,
 ): Omit<BrowsedPage, "tables"> {
-  let value = root;
+  let value = shownValue(root);
   for (const [depth, step] of path.entries()) {
     const member = memberAt(value, step);
     if (member === undefined)
@@ -34,7 +35,7 @@ export function membersPage(
         path.slice(0, depth + 1),
         "a member that exists; the value may have changed",
       );
-    value = member.value;
+    value = shownValue(member.value);
   }
   if (typeof from !== "number" || !Number.isInteger(from) || from < 0)
     throw new InvalidOptionError("from", from, "the next of the previous page");
@@ -50,7 +51,7 @@ export function membersPage(
 
 function memberAt(value: unknown, step: string): Member | undefined {
   if (!isCollection(value))
-    return isOpenable(value) && Object.hasOwn(value, step) ? propertyOf(value, step) : undefined;
+    return isOpenable(value) && isShown(value, step) ? propertyOf(value, step) : undefined;
   for (const member of membersOf(value)) if (member.step === step) return member;
   return value instanceof Map && value.has(step)
     ? { step, key: step, value: value.get(step) }
@@ -64,6 +65,10 @@ function* membersOf(value: unknown): Iterable<Member> {
     for (const [key, item] of value.entries())
       yield { key: value instanceof Map ? key : position, step: String(position++), value: item };
   else if (isOpenable(value)) for (const key of Object.keys(value)) yield propertyOf(value, key);
+}
+
+function isShown(owner: object, key: string): boolean {
+  return Object.prototype.propertyIsEnumerable.call(owner, key);
 }
 
 function propertyOf(owner: object, key: string): Member {
@@ -96,7 +101,7 @@ export function entryOf(step: TableKey, key: unknown, value: unknown): BrowsedEn
     step,
     label: shortened(label, MAX_LABEL),
     value: summaryOf(value),
-    size: memberCount(value),
+    size: memberCount(shownValue(value)),
   };
 }
 

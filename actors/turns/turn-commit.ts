@@ -143,9 +143,10 @@ export class TurnCommit {
       const { target, message, options, isTuple } = send;
       try {
         if (isTuple) declareTuple(message as unknown[]);
-        if (options === DURABLE_CALL && this.#outbox.tellUnrecorded(cell, send))
+        if (options === DURABLE_CALL && this.#outbox.tellUnrecorded(cell, send)) {
           action.unrecorded.push(send);
-        else if (cell.tell(target, message, options).status === "rejected")
+          cell.extras?.tap?.noteSend(cell, "tell", target, message);
+        } else if (cell.tell(target, message, options).status === "rejected")
           throw new Error("it was rejected");
       } catch (error) {
         const { view, ports } = this.#thread;

@@ -7,6 +7,10 @@ import type { IndexFields, IndexValue, Match, Where } from "../named/queries.ts"
 export interface RoleMatch<Fields = IndexFields> extends Match<Fields> {
   /** Its full name, such as `site-oslo/sensor-SN7`, which `tell`, `ask` and `inspect` take. */
   readonly address: string;
+  /** For a child: the fixed agent or member that it descends from. */
+  readonly childOf?: string;
+  /** It is not running, so its fields are those of its last snapshot, if it has one. */
+  readonly isDown?: true;
 }
 
 /** Options of `find` for a role. */

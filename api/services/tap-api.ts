@@ -20,7 +20,7 @@ export interface TappedTurn {
   /** The sends and the changes beyond those; absent if there are none. */
   readonly moreSent?: number;
   readonly moreChanges?: number;
-  /** The fields that are too large to compare. */
+  /** The fields that are too large to compare, or are proxies. */
   readonly uncompared?: readonly string[];
   /** The turn was rolled back, so its changes did not last. */
   readonly isUndone?: true;

@@ -1,6 +1,6 @@
 /** Conditions on index fields as an operator types them: `status=open total>=100`, or the JSON of a `where`. */
 import type { Comparison, IndexValue, Where } from "../../api/named/queries.ts";
-import { parseJson } from "../../coordination/primitives/values.ts";
+import { isPlainObject, parseJson } from "../../coordination/primitives/values.ts";
 import { type UsageError, usageError } from "../terminal/exit.ts";
 import { wordsOf } from "./words.ts";
 
@@ -36,6 +36,21 @@ export async function whereOf(given: string | readonly string[], has: Probe): Pr
     texts.add(field);
   }
   return whereOfWords(words, texts);
+}
+
+/**
+ * Call when nothing has matched. Rejects with UsageError if a field that has only numbers was compared with text, as in
+ * `celsius>8C` or `celsius>limit`, because that could never match.
+ */
+export async function checkComparable(where: Where, has: Probe): Promise<void> {
+  for (const [field, test] of Object.entries(where)) {
+    const operands = isPlainObject(test) ? Object.values(test).flat() : [test];
+    if (operands.length === 0 || !operands.every((each) => typeof each === "string")) continue;
+    if ((await has(field, { gte: "" })) || !(await has(field, { gte: -Number.MAX_VALUE })))
+      continue;
+    const problem = `${field} has numbers, but got ${JSON.stringify(operands[0])}; compare it with a number, and not with a text or another field`;
+    throw usageError("find", `where: ${problem}`, "where");
+  }
 }
 
 /** The fields with a bound that can be a number or a text. */

@@ -1,8 +1,11 @@
 /** Marks frozen agents in the cells of the map. The registry has them as active, because a freeze only withholds turns. */
+
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { MeshStatus } from "../../api/mesh/status-api.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { ACTIVE, DEGRADED } from "../../coordination/registry/agent-state.ts";
+import { withoutTag } from "../../coordination/registry/child-ref.ts";
+import { fromUserRef } from "../../coordination/topology/tree-refs.ts";
 import { CELL_FROZEN, type CellColumnName } from "../dashboard/wire.ts";
 
 /** The cells of frozen agents. */
@@ -13,7 +16,9 @@ export function frozenCellsOf(mesh: Mesh, { frozen = [] }: MeshStatus): FrozenCe
   const scopes = frozen.filter(({ isForSnapshot }) => !isForSnapshot).map(({ scope }) => scope);
   if (scopes.includes("all")) return "all";
   // A named agent that is not in memory has no cell.
-  return scopes.flatMap((scope) => attempt(() => mesh.select(scope)) ?? []);
+  const refs = scopes.flatMap((scope) => attempt(() => mesh.select(scope)) ?? []);
+  // The ref of a member, or of an agent in a changed tree, is not its row.
+  return refs.map((ref) => withoutTag(mesh.topology, fromUserRef(mesh.topology, ref)));
 }
 
 /** Overwrites the cells of frozen agents. One that is down stays so, because a thaw would not bring it back. */

@@ -40,7 +40,7 @@ function effectsOf(turn: TappedTurn): string[] {
   return [
     ...changes.map((change) => renderChange(change) + (isUndone ? " (undone)" : "")),
     ...(moreChanges === undefined ? [] : [`and ${formatNumber(moreChanges)} more changes`]),
-    ...(uncompared.length === 0 ? [] : [`too large to compare: ${uncompared.join(", ")}`]),
+    ...(uncompared.length === 0 ? [] : [`not compared: ${uncompared.join(", ")}`]),
     ...sent.map(renderSend),
     ...(moreSent === undefined ? [] : [`and ${formatNumber(moreSent)} more sent`]),
   ];

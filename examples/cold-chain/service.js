@@ -1,6 +1,7 @@
 // The cold chain as a service: an HTTP front for sites, sensors and readings, and alarms to a webhook.
 import { once } from "node:events";
 import { createServer } from "node:http";
+import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { createMesh, refuse } from "mesh-30k";
 
@@ -19,7 +20,7 @@ export async function startService({ dataDir, webhookUrl, port = 0, silentMs = 6
     agent: new URL("./agents.js", import.meta.url),
     tree: { site: { max: 120, agents: { hub: 1, sensor: { max: 250 } } } },
     dataDir,
-    log: "error",
+    logFile: join(dataDir, "mesh.log"),
   });
 
   // The mesh keeps each alarm, and retries it in order, until this promise has resolved.

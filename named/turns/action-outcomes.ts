@@ -449,6 +449,7 @@ export class ActionOutcomes {
 
   /** An error as the answer of an ask, or as the refusal of any other message. */
   errorOutcome(cell: AgentCell, error: unknown): TurnAnswer {
+    cell.extras?.tap?.noteError(error);
     const conflict = operationConflict(this.#thread, cell, error);
     if (conflict !== undefined) return conflict;
     const { maxPayloadBytes } = this.#thread.plan;

@@ -106,10 +106,10 @@ function checkNames(
   const example = replies.find((reply) => reply.example !== undefined)?.example;
   const unknown = fields.find((field) => !replies.some(({ present }) => present.includes(field)));
   if (example === undefined || unknown === undefined) return;
-  throw new InvalidOptionError(
-    "field",
-    unknown,
-    `a number, text, boolean or date in the state of some ${role} (${example.join(", ") || "such as a.b"}); ` +
-      "give an optional field the value null in init",
-  );
+  const known = example.length === 0 ? "" : `; one has ${example.join(", ")}`;
+  throw new InvalidOptionError("field", undefined, {
+    problem:
+      `no ${role} has a number, text, boolean or date named ${JSON.stringify(unknown)}${known}. ` +
+      "Write a nested field as a.b, and give an optional one the value null in init",
+  });
 }

@@ -1,6 +1,8 @@
 /** `find` on a worker: tests the live states of a role, one short slice for each request. */
+
 import type { AgentCell } from "../../actors/cell/cell.ts";
 import type { CellTable } from "../../actors/cell/cell-table.ts";
+import type { Checkpoints } from "../../actors/cell/checkpoints.ts";
 import type { BehaviorCatalog } from "../../actors/lifecycle/resource-snapshots.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
@@ -10,7 +12,12 @@ import type { RoleMatch } from "../../api/mesh/role-queries.ts";
 import { STOPPED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
 import { rowsInUse } from "../../coordination/registry/registry.ts";
 import { sectorOf } from "../../coordination/topology/topology.ts";
-import { identityOf, roleAt, roleNamesOf } from "../../coordination/topology/tree.ts";
+import {
+  identityOf,
+  type PlacedTree,
+  roleAt,
+  roleNamesOf,
+} from "../../coordination/topology/tree.ts";
 import { meets } from "../../named/queries/conditions.ts";
 import type { Fields } from "../../named/queries/fields.ts";
 import { ABSENT, fieldAt, topFieldsOf } from "./state-fields.ts";
@@ -24,12 +31,13 @@ const STATES_A_READING = 16;
 export interface SearchParts {
   readonly thread: ThreadContext;
   readonly cells: CellTable;
+  readonly checkpoints: Checkpoints;
   readonly resourceSnapshots: { readonly catalog: BehaviorCatalog };
 }
 
 /** Answers one request. Throws what a proxy or an `inspect` method in a state throws. */
 export function searchStates(parts: SearchParts, request: SearchRequest): SearchReply {
-  const { view, ports, plan } = parts.thread;
+  const { ports, plan } = parts.thread;
   const roles = rolesOf(parts);
   if (!roles.includes(request.role)) return { matches: [], present: [], roles };
   const paths = request.fields.map((field) => field.split("."));
@@ -38,26 +46,21 @@ export function searchStates(parts: SearchParts, request: SearchRequest): Search
   const untilMs = ports.clock.nowMs() + SLICE_MS;
   let example: string[] | undefined;
   let [states, bytes] = [0, 0];
-  for (const cell of cellsOfRole(parts, request)) {
+  for (const row of rowsOfRole(parts, request)) {
     const isOverdue = ++states % STATES_A_READING === 0 && ports.clock.nowMs() > untilMs;
     if (isOverdue || bytes > plan.maxPayloadBytes / 2)
-      return { matches, present: [...present], example, next: cell.self };
-    // An agent whose `init` has not returned has no state.
-    if (cell.state !== undefined) example ??= Object.keys(topFieldsOf(cell.state));
+      return { matches, present: [...present], example, next: row };
+    const state = stateOf(parts, row);
+    if (state !== undefined) example ??= Object.keys(topFieldsOf(state));
     const used: Fields = {};
     for (const [nth, field] of request.fields.entries()) {
-      const value = fieldAt(cell.state, paths[nth]);
+      const value = fieldAt(state, paths[nth]);
       if (value === undefined) continue;
       if (value !== ABSENT) present.add(field);
       used[field] = value === ABSENT ? null : value;
     }
     if (!meets(used, request.conditions)) continue;
-    const address = addressIn(view, cell.self);
-    const match = {
-      address,
-      key: keyOf(parts, cell),
-      fields: Object.assign(topFieldsOf(cell.state), used),
-    };
+    const match = matchOf(parts, row, Object.assign(topFieldsOf(state), used));
     matches.push(match);
     bytes += sizeOf(match);
   }
@@ -72,16 +75,14 @@ function rolesOf({ thread, resourceSnapshots }: SearchParts): string[] {
 }
 
 /** The role's agents in the request's sectors, and then their children, from the request's row on. */
-function* cellsOfRole(
+function* rowsOfRole(
   { thread, cells, resourceSnapshots: { catalog } }: SearchParts,
   { role, sectors, from }: SearchRequest,
-): Iterable<AgentCell> {
+): Iterable<number> {
   const { topology, registry, routes } = thread.view;
   const end = sectors.to * topology.agentsPerSector;
-  for (let row = Math.max(from, sectors.from * topology.agentsPerSector); row < end; row++) {
-    const cell = roleAt(topology.tree, row)?.name === role ? cells.cellOf(row) : undefined;
-    if (cell !== undefined && registry.state[row] !== VACANT_SLOT) yield cell;
-  }
+  for (let row = Math.max(from, sectors.from * topology.agentsPerSector); row < end; row++)
+    if (roleAt(topology.tree, row)?.name === role && registry.state[row] !== VACANT_SLOT) yield row;
   const behaviors = behaviorsNamed(catalog, role);
   for (
     let row = Math.max(from, topology.spawnBase), last = rowsInUse(registry);
@@ -92,7 +93,7 @@ function* cellsOfRole(
     if (cell === undefined || !behaviors.has(cell.origin) || registry.state[row] === STOPPED)
       continue;
     const sector = sectorOf(topology, routes.homeOf(row));
-    if (sector >= sectors.from && sector < sectors.to) yield cell;
+    if (sector >= sectors.from && sector < sectors.to) yield row;
   }
 }
 
@@ -105,14 +106,31 @@ function behaviorsNamed({ origins, behaviors }: BehaviorCatalog, name: string): 
   return found;
 }
 
-function keyOf({ thread }: SearchParts, cell: AgentCell): string {
-  const { tree } = thread.view.topology;
-  return cell.parent < 0 && tree !== undefined ? identityOf(tree, cell.self).key : cell.name;
+/** The state of an agent that is down may be that of a failed turn, so its snapshot stands for it. Undefined without either. */
+function stateOf({ cells, checkpoints }: SearchParts, row: number): unknown {
+  const cell = cells.cellOf(row);
+  if (cell?.alive === true) return cell.state;
+  return checkpoints.has(row) ? checkpoints.snapshotOf(row) : undefined;
+}
+
+function matchOf({ thread: { view }, cells }: SearchParts, row: number, fields: Fields): RoleMatch {
+  const { tree, spawnBase } = view.topology;
+  const address = addressIn(view, row);
+  const match: RoleMatch =
+    row < spawnBase
+      ? { address, key: identityOf(tree as PlacedTree, row).key, fields }
+      : {
+          address,
+          key: (cells.cellOf(row) as AgentCell).name,
+          childOf: addressIn(view, view.routes.homeOf(row)),
+          fields,
+        };
+  return cells.isAlive(row) ? match : { ...match, isDown: true };
 }
 
 /** About a match's encoded size, bytes. */
-function sizeOf({ address, key, fields }: RoleMatch): number {
-  let bytes = address.length + key.length + 24;
+function sizeOf({ address, key, childOf = "", fields }: RoleMatch): number {
+  let bytes = address.length + key.length + childOf.length + 40;
   for (const name in fields) {
     const value = fields[name];
     bytes += name.length + (typeof value === "string" ? Buffer.byteLength(value) : 0) + 10;

@@ -126,7 +126,8 @@ export function deadLetterHost(main: DeadLetterHostParts): DeadLetterHost {
     },
 
     onLetter: (letter) => main.listeners.emit("deadLetter", letter),
-    onWindow: (counts, windowMs) => dispatcher.ports.log.warn({ counts, windowMs }, "dead letters"),
+    onWindow: (counts, windowMs, agents) =>
+      dispatcher.ports.log.warn({ counts, windowMs, agents }, "dead letters"),
 
     onCallEvicted: ({ target }) => dispatcher.thread.drops.note(CALL_EVICTED, target),
     onCallLost: ({ target }) => dispatcher.thread.drops.note(CALL_LOST, target),

@@ -71,8 +71,8 @@ test("it reads nested fields and dates, and counts a missing field as null", asy
 
 test("a misspelt role, field or option is refused", async () => {
   const { find } = await fleet({ kinds: { room: defineKind({ state: () => ({}), actions: {} }) } });
-  await expect(find("sensr")).rejects.toThrow(/sensr.*hub, sensor, probe, room/);
-  await expect(find("sensor", { stauts: "ok" })).rejects.toThrow(/status, celsius.*stauts/);
+  await expect(find("sensr")).rejects.toThrow(/sensr.*hub, sensor, .*probe.* room/);
+  await expect(find("sensor", { stauts: "ok" })).rejects.toThrow(/stauts.*status, celsius/);
   await expect(find("sensor", { stauts: null }, { limit: 1 })).rejects.toThrow("stauts");
   await expect(find("sensor", { limits: 8 })).rejects.toThrow("limits");
   await expect(find("sensor", {}, { orderBy: "celcius" })).rejects.toThrow("celcius");
@@ -120,4 +120,26 @@ test("it works while the mesh is frozen, and rejects after an abort or a stop", 
   await expect(keys({}, { signal: AbortSignal.abort() })).rejects.toThrow("abort");
   await mesh.stop();
   await expect(keys()).rejects.toMatchObject({ code: "MESH_STOPPED" });
+});
+
+test("an agent that is down has its last snapshot, also after its worker was replaced", async () => {
+  const { mesh, find } = await fleet({ workers: 1 });
+  await mesh.ask("sensor-SN1", { set: { celsius: 9 } });
+  while ((await mesh.inspect("sensor-SN1")).impedance.operationalState !== "quarantined") {
+    mesh.tell("sensor-SN1", { set: { celsius: -999 }, crash: true });
+    await mesh.advance(3000);
+  }
+  const expected = [{ key: "SN1", isDown: true, fields: { celsius: 9 } }];
+  expect(await find("sensor", { celsius: { in: [9, -999] } })).toMatchObject(expected);
+  await mesh.kill("worker-1");
+  await mesh.advance(3000);
+  expect(await find("sensor", { celsius: { in: [9, -999] } })).toMatchObject(expected);
+});
+
+test("browse hides what inspect hides", async () => {
+  const { mesh } = await fleet();
+  await mesh.ask("depot-1/hub", { spawn: "probe", names: ["p1"] });
+  const browse = (...path) => mesh.browse("depot-1/hub/p1", { path });
+  expect(await browse("login")).toMatchObject({ value: "'Login'", entries: [] });
+  await expect(browse("login", "password")).rejects.toThrow("path");
 });

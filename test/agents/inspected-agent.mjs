@@ -50,9 +50,30 @@ export const probe = defineAgent({
   },
 });
 
+/** Has a state that is hard to copy. It answers how often its proxy was read. */
+export const oddity = defineAgent({
+  init() {
+    const state = { reads: 0, bytes: new ArrayBuffer(2) };
+    const count = (...call) => {
+      state.reads++;
+      return Reflect.get(...call);
+    };
+    const broken = {
+      [inspect.custom]() {
+        throw new Error("not today");
+      },
+    };
+    return Object.assign(state, { watched: new Proxy({}, { get: count }), broken });
+  },
+  receive(state) {
+    new Uint8Array(state.bytes)[0]++;
+    return ready(state.reads);
+  },
+});
+
 export const hub = defineAgent({
   init: () => ({}),
   receive(_, { spawn, names = [] }, ctx) {
-    for (const name of names) ctx.spawn({ sensor, probe }[spawn], { name });
+    for (const name of names) ctx.spawn({ sensor, probe, oddity }[spawn], { name });
   },
 });

@@ -365,6 +365,8 @@ test("every command has a test case here", () => {
     "browse",
     "check",
     "salvage",
+    // In tap.slow.test.ts.
+    "tap",
     // In test/nodes/hosting.service.test.ts.
     "set-secret",
     // In test/services/supervision.slow.test.ts, on a mesh with services.
@@ -425,13 +427,13 @@ test("an error has the same code and message in every front end", async () => {
 });
 
 test.each([
-  ["find", "find order status=open"],
-  ["runs", "runs list order"],
-])("%s says in every front end that this mesh has no kinds", async (command, line) => {
+  ["find", "find order status=open", 'there is no role or kind "order"'],
+  ["runs", "runs list order", "has no kinds"],
+])("%s says in every front end that this mesh has no kinds", async (command, line, text) => {
   const { args } = callOf(line);
   const { code, out, talk } = await begin([...line.split(" "), "--json"], "").ended;
   assert.equal(code, 1);
-  assert.include(talk, "has no kinds");
+  assert.include(talk, text);
   assert.equal(await repl.type(line), talk);
   assert.deepEqual((await post(command, args)).document, JSON.parse(out));
   assert.deepEqual((await callTool(command, args)).data, JSON.parse(out));

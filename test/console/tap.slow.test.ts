@@ -189,3 +189,60 @@ test("the console finds the agents of a role", async () => {
     stderr: expect.stringContaining("status, celsius"),
   });
 });
+
+test("a named agent's turn shows its one-way calls, and its error without a stack", async () => {
+  const { mesh } = await site({ kinds: new URL("../agents/tapped-kinds.mjs", import.meta.url) });
+  const { next } = await tapOf(mesh, "door:front");
+  const door = mesh.get("door", "front");
+  await door.relay("back");
+  expect((await next()).sent).toEqual([
+    { kind: "tell", to: "door:back", message: "[ 'door:back', 'ring' ]" },
+  ]);
+  await expect(door.jam()).rejects.toThrow("jammed");
+  expect((await next()).end).toEqual({ outcome: "failed", text: "jammed" });
+  await expect(door.lock()).rejects.toThrow("no key");
+  expect((await next()).end).toEqual({ outcome: "refused", text: "NO_KEY: there is no key" });
+});
+
+test("it reads no proxy, and names what it cannot compare", async () => {
+  const { mesh } = await site();
+  await mesh.ask("site/hub", { spawn: "oddity", names: ["o1"] });
+  expect(await (await tapOf(mesh, "site/hub/o1")).turnOf({})).toMatchObject({
+    end: { text: "0" },
+    changes: [{ field: "bytes" }],
+    uncompared: ["watched", "broken"],
+  });
+});
+
+test("the log names the agent whose messages become dead letters", async () => {
+  const { mesh } = await site({ log: "warn", logFile: `${newDirectory()}/log` });
+  await mesh.ask("sensor-a", { stop: true });
+  for (let n = 0; n < 100; n++) mesh.tell("sensor-a", {});
+  await until("the letters", () => mesh.deadLetters.summary().total.stopped === 100);
+  await mesh.stop();
+  const lines = mesh.logs().filter(({ message }) => message === "dead letters");
+  expect(lines.reduce((sum, { fields }) => sum + fields.agents["site/sensor-a"], 0)).toBe(100);
+});
+
+test("the prompt gives no all-clear for a condition that it has not read", async () => {
+  const { mesh, dataDir } = await site();
+  await mesh.ask("sensor-b", { set: { status: "silent", celsius: 11 } });
+  const typed = async (line) => {
+    const { stdout, stderr } = await commandLine(dataDir, "attach", { input: `${line}\n` });
+    return stdout + stderr;
+  };
+  for (const line of ["Which sensors are silent?", "list the silent sensors"])
+    expect(await typed(line), line).toMatch(/find sensor 'status=silent'\n.*\nsite\/sensor-b /);
+  for (const condition of [
+    "celsius>limit",
+    "celsius=8C",
+    "celsius>",
+    "status!=ok",
+    "celsius > 2",
+    "silent",
+  ])
+    expect(await typed(`find sensor ${condition}`), condition).toMatch(/error: find: where: /);
+  expect(await typed("restart the silent sensors")).toContain("nothing was changed");
+  expect(await typed("restart all the sensors")).toContain("Shall I");
+  expect(await typed("Which children are quarantined?")).toContain("agents --state quarantined");
+});

@@ -1,5 +1,5 @@
 /** Finds what a turn has changed in a state, by comparing two limited copies of it. */
-import { inspect } from "node:util";
+import { inspect, types } from "node:util";
 import type { StateChange } from "../../../api/services/tap-api.ts";
 import { printedLine } from "../printed.ts";
 import { shownProperty, shownValue } from "../shown-value.ts";
@@ -20,7 +20,8 @@ interface Node {
   content: unknown;
   /** By key, index, or member of a Set. */
   members: Map<unknown, Node> | undefined;
-  isTooLarge: boolean;
+  /** It is too large, a proxy, or its `inspect` method throws. */
+  isOpaque: boolean;
 }
 
 /** The differences between two pictures. */
@@ -49,11 +50,11 @@ export class StatePicture {
     for (const node of queue) {
       const { value } = node;
       // An object that occurs again is compared where it occurs first.
-      if (typeof value !== "object" || value === null || seen.has(value)) continue;
+      if (typeof value !== "object" || value === null || node.isOpaque || seen.has(value)) continue;
       seen.add(value);
       const size = sizeOf(value);
-      node.isTooLarge = this.size + size > MAX_VALUES;
-      if (node.isTooLarge) continue;
+      node.isOpaque = this.size + size > MAX_VALUES;
+      if (node.isOpaque) continue;
       this.size += size;
       fill(node, value);
       for (const member of node.members?.values() ?? []) queue.push(member);
@@ -73,18 +74,24 @@ export class StatePicture {
 }
 
 function nodeOf(given: unknown): Node {
-  const value = shownValue(given);
-  return { value, content: value, members: undefined, isTooLarge: false };
+  try {
+    const value = shownValue(given);
+    return { value, content: value, members: undefined, isOpaque: types.isProxy(value) };
+  } catch {
+    return { value: "(cannot be shown)", content: undefined, members: undefined, isOpaque: true };
+  }
 }
 
 function sizeOf(value: object): number {
-  if (ArrayBuffer.isView(value)) return Math.ceil(value.byteLength / BYTES_A_VALUE);
+  if (ArrayBuffer.isView(value) || types.isAnyArrayBuffer(value))
+    return Math.ceil(value.byteLength / BYTES_A_VALUE);
   if (value instanceof Map || value instanceof Set) return value.size;
   return Array.isArray(value) ? value.length : Object.keys(value).length;
 }
 
 function fill(node: Node, value: object): void {
   if (value instanceof Date) node.content = value.getTime();
+  else if (types.isAnyArrayBuffer(value)) node.content = Buffer.from(value).toString("latin1");
   else if (ArrayBuffer.isView(value))
     node.content = Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString("latin1");
   else node.members = new Map(Array.from(membersOf(value), ([key, each]) => [key, nodeOf(each)]));
@@ -99,7 +106,7 @@ function* membersOf(value: object): Iterable<readonly [unknown, unknown]> {
 }
 
 function compare(field: string, before: Node, after: Node, uncompared: string[]): Difference[] {
-  if (before.isTooLarge || after.isTooLarge) {
+  if (before.isOpaque || after.isOpaque) {
     uncompared.push(nameOf(field));
     return [];
   }
@@ -123,7 +130,9 @@ function compare(field: string, before: Node, after: Node, uncompared: string[])
 
 /** Spares most values the making of their path. */
 function isSameLeaf(before: Node, after: Node): boolean {
-  return typeof before.value !== "object" && Object.is(before.value, after.value);
+  return (
+    typeof before.value !== "object" && !before.isOpaque && Object.is(before.value, after.value)
+  );
 }
 
 function haveOneClass(before: Node, after: Node): boolean {

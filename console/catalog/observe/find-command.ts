@@ -1,18 +1,25 @@
 /** `find`: lists the agents of a role by their states, or those of a kind by their index fields. */
 
 import type { MeshWithKinds } from "../../../api/mesh/mesh-api.ts";
+import type { RoleMatch } from "../../../api/mesh/role-queries.ts";
 import type { Match, Where } from "../../../api/named/queries.ts";
 import { defined, parseJson } from "../../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { argument, countOption, flagOption, option, textOption } from "../../command/parameters.ts";
 import { anything, text } from "../../command/values.ts";
-import { ambiguousFields, type Probe, whereOf, whereOfWords } from "../../command/where.ts";
+import {
+  ambiguousFields,
+  checkComparable,
+  type Probe,
+  whereOf,
+  whereOfWords,
+} from "../../command/where.ts";
 import type { Style } from "../../terminal/style.ts";
 import { table } from "../../terminal/table.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
 
 interface Found {
-  readonly matches: readonly (Match & { readonly address: string })[];
+  readonly matches: readonly RoleMatch[];
   readonly hasMore: boolean;
 }
 
@@ -72,6 +79,7 @@ export const findCommand: MeshCommand = meshCommand({
     // A role's match has its own address.
     for await (const match of finder.find(kind, conditions, options))
       matches.push({ address: `${kind}:${match.key}`, ...match });
+    if (matches.length === 0) await checkComparable(conditions ?? {}, has);
     return { matches: matches.slice(0, limit), hasMore: matches.length > limit };
   },
   render: renderFound,
@@ -80,8 +88,8 @@ export const findCommand: MeshCommand = meshCommand({
 function renderFound({ matches, hasMore }: Found, style: Style): string {
   const names = [...new Set(matches.flatMap(({ fields }) => Object.keys(fields)))];
   const columns = ["AGENT", ...names].map((name) => ({ heading: escapeControls(name) }));
-  const rows = matches.map(({ address, fields }) => [
-    address,
+  const rows = matches.map(({ address, childOf, isDown, fields }) => [
+    address + (childOf === undefined ? "" : ` of ${childOf}`) + (isDown ? " (down)" : ""),
     ...names.map((name) => escapeControls(String(fields[name] ?? "–"))),
   ]);
   const more = hasMore ? "\nmore agents match; add a condition or raise --limit" : "";
