@@ -308,7 +308,7 @@ describe("commands on a running mesh", () => {
     [["tree"], 0, /^orchestrator .*\n├─ sector-1 .*\n├─ sector-2 {2}7\/8 active.*\n└─ sector-3/],
     [["tree", "sector-2", "--depth", "2"], 0, /├─ cluster-1 .*\n│ {2}├─ agent-1 {2}active [A-F]_/],
     [["tree", "sector-2/cluster-1"], 0, /^sector-2\/cluster-1 .*\n├─ agent-1 /],
-    [["tree", "sector-2/cluster-1/agent-1"], 2, /^$/],
+    [["tree", "sector-2/cluster-1/agent-1"], 0, /^sector-2\/cluster-1\/agent-1 /],
     [["tree", "sector-9"], 1, /^$/],
     [["tree", "sector-2/cluster-9"], 1, /^$/],
     [["inspect", AGENT], 0, /current message +number 7, for 4m 23s\n/],

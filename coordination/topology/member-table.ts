@@ -209,7 +209,8 @@ export class MemberTable {
     const role = roles[groupOf[Math.floor(row / agentsPerCluster)]][row % agentsPerCluster];
     this.#rowOfRef.set(ref, row);
     if (!role.isLive) return;
-    const name = `${role.name}-${this.keyAt(row)}`;
+    // Unlike a template, `join` gives one flat string, so each lookup follows a pointer less.
+    const name = [role.name, this.keyAt(row)].join("-");
     this.#names.set(row, name);
     this.#byName.add(name, row);
   }

@@ -2,7 +2,7 @@ import { Fifo } from "../../mailbox/fifo.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 
 /** Maximum calls that run at once. More would only wait for the disk, and each takes several kB until it ends. */
-const MAX_RUNNING = 512;
+const MAX_RUNNING = 128;
 /** After this long, calls that are still running no longer count, so that slow ones keep no other waiting, ms. */
 const SLOW_MS = 500;
 
