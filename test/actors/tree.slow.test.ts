@@ -94,9 +94,7 @@ test("the prompt reads names in sentences, and does not guess at a mistyped one"
   expect(await typed("Please restart line-3/meter-1.")).toMatch(
     /restart line-3\/meter-1.*Shall I/s,
   );
-  expect(await typed("restart pool")).toContain(
-    "a cluster, or one agent of the group pool: pool-1/crunch, pool-2/crunch",
-  );
+  expect(await typed("restart pool")).toContain("pool: 2 agents restarted");
   expect(await typed("inspect crunch")).toContain("the role crunch: pool-1/crunch, pool-2/crunch");
   await call(mesh, "office/reader", { sensor: "s1" });
   expect(await typed("ask office/reader/s1 {}")).toContain('"name": "s1"');
