@@ -101,8 +101,9 @@ test("the prompt reads names in sentences, and does not guess at a mistyped one"
   expect(await typed("inspect office/reader/s1")).toMatch(/address +spawned-\d+\/s1/);
   expect(mesh.ref(mesh.ref("line-1/meter-1"))).toBe(mesh.ref("line-1/meter-1"));
   expect(await typed("status line")).toContain("6/6 agents active");
-  for (const line of ["inspect line", "freeze line", "freeze meter"])
-    expect(await typed(line)).toMatch(/^error: .*line-1/);
+  expect(await typed("inspect line")).toMatch(/^error: .*line-1/);
+  expect(await typed("freeze line")).toContain("6 agents paused");
+  await mesh.thaw("line");
   expect(mesh.status().threats).toBeUndefined();
   expect(await typed("ask line-2/metre-1 1")).toContain('no actor "line-2/metre-1"');
 });

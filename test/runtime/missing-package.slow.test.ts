@@ -7,13 +7,15 @@ const program = (ending) => `
   import { setTimeout as sleep } from "node:timers/promises";
   import { createMesh } from "mesh-30k";
   const mesh = await createMesh({ agent: "./agent.js", topology: { total: 1 }, workers: 1, watchdogMs: 60000, log: "error" });
-  const failedLoads = () => mesh.logs().filter((entry) => JSON.stringify(entry).includes("worker pool")).length;
+  // The log has only the first of them.
+  let failedLoads = 0;
+  process.on("worker", (thread) => thread.on("error", () => failedLoads++));
   renameSync("node_modules/mesh-30k", "away");
   // A spare thread may cover the first death.
   const kill = () => mesh.kill("worker-1").catch(() => {});
   const stopKilling = mesh.on("workerBack", kill);
   kill();
-  while (failedLoads() < 3) await sleep(100);
+  while (failedLoads < 3) await sleep(100);
   stopKilling();
   ${ending}
   await mesh.stop({ deadlineMs: 100 });
