@@ -41,9 +41,8 @@ describe.each(["memory", "SQLite"])("tables in %s", (store) => {
       fate: fc.nat(40),
     });
     let model = new Map();
-    for (const [i, { writes, from, to, reverse, limit, fate }] of fc
-      .sample(command, 300)
-      .entries()) {
+    const commands = await fc.sample(command, { numRuns: 300 });
+    for (const [i, { writes, from, to, reverse, limit, fate }] of commands.entries()) {
       const given = writes.map(([at, size]) =>
         size ? [KEYS[at], `${i}`.padEnd(size)] : [KEYS[at]],
       );
