@@ -67,7 +67,8 @@ export class MatchList {
   }
 
   #trim(): void {
-    const ranked = this.#ranked.sort((a, b) => (this.#precedes(a.position, b.position) ? -1 : 1));
+    const ranked = this.#ranked.sort((a, b) => (a.position < b.position ? -1 : 1));
+    if (this.#reverse) ranked.reverse();
     if (ranked.length <= this.#limit) return;
     ranked.length = this.#limit;
     this.#last = ranked.at(-1)?.value;
@@ -80,5 +81,6 @@ export class MatchList {
 
 function rank(match: RoleMatch, orderBy: string): Ranked {
   const value = encodeScalar(match.fields?.[orderBy] ?? null);
-  return { match, value, position: value + utf8Of(match.address) };
+  // Unlike `+`, `join` gives one flat string, which is faster to compare.
+  return { match, value, position: [value, utf8Of(match.address)].join("") };
 }

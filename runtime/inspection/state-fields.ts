@@ -46,8 +46,9 @@ export function topFieldsOf(state: unknown): Fields {
   const shown = shownValue(state);
   if (typeof shown !== "object" || shown === null || Symbol.iterator in shown) return fields;
   for (const name of Object.keys(shown).slice(0, MAX_FIELDS)) {
-    const value = isFieldName(name) ? fieldAt(shown, [name]) : undefined;
-    if (value !== undefined && value !== ABSENT) fields[name] = value;
+    const property = shownProperty(shown, name);
+    const value = property && scalarOf(shownValue(property.value));
+    if (value !== undefined && isFieldName(name)) fields[name] = value;
   }
   return fields;
 }
