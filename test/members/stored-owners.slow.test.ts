@@ -1,0 +1,26 @@
+// What a data directory has stored about the earlier owners of its places.
+import { expect, test } from "vitest";
+import { createTopology } from "../../coordination/topology/topology.ts";
+import { restoreTokenFloor } from "../../trust/authority/token-floor.ts";
+import { copyOfData } from "../support/fixtures.ts";
+import { agentModule, createMesh } from "../support/mesh.ts";
+
+test("a stored conflict does not reach the member that came after it", async () => {
+  await using mesh = await createMesh({
+    agent: agentModule("damaged-sensor"),
+    tree: { site: { agents: { sensor: { max: 1 } } } },
+    dataDir: copyOfData("next-owner"),
+    log: "silent",
+  });
+  const [{ record }] = await mesh.conflicts.list();
+  expect(record).toMatchObject({ agent: "site/sensor-a", lastMember: mesh.ref("sensor-a") - 1 });
+  await expect(mesh.quarantine.release(record.conflictId)).rejects.toThrow("was removed");
+});
+
+test("a stored token floor ends the tokens up to it", () => {
+  const ended = [];
+  const memory = { lastTokenSerial: 0, endTokens: () => ended.push(memory.lastTokenSerial) };
+  const topology = createTopology({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 1 });
+  restoreTokenFloor(copyOfData("next-owner"), topology, memory, 0);
+  expect(ended).toEqual([1799495328488]);
+});
