@@ -53,7 +53,7 @@ export function adopt(
   nowMs: number,
 ): Adoption {
   const { afterMs: storedMs, promise = firstAfter(times, storedMs) } = mark;
-  const { afterMs, promisedMs, missedMs } = continuation(times, storedMs, promise, nowMs);
+  const { afterMs, promisedMs, missedMs } = continuation(times, { ...mark, promise }, nowMs);
   const moved: Adoption["moved"][number][] = [];
   const lapsed: AgendaRecord[] = [];
   for (const record of cancelled.filter(({ request }) => request.dateMs > storedMs)) {
@@ -69,8 +69,7 @@ export function adopt(
 
 function continuation(
   times: Times,
-  afterMs: number,
-  promise: StoredTime | null,
+  { afterMs, promise = null, outcome }: ScheduleMark,
   nowMs: number,
 ): Pick<Adoption, "afterMs" | "promisedMs" | "missedMs"> {
   const twinMs = promise === null ? undefined : twinOfPromise(times, afterMs, promise);
@@ -84,9 +83,16 @@ function continuation(
       ? from(promise.dateMs, promise.dateMs)
       : { afterMs, promisedMs: twinMs, missedMs: undefined };
   // The mesh has missed nothing, so nothing runs at once.
-  const kept = from(afterMs, undefined);
-  if (kept.promisedMs === undefined || kept.promisedMs > nowMs) return kept;
-  return from(nowMs, twinMs !== undefined && twinMs <= nowMs ? promise?.dateMs : undefined);
+  const movedToMs =
+    promise !== null && outcome === undefined ? firstTwinOf(times, afterMs, promise) : twinMs;
+  const missedMs = movedToMs !== undefined && movedToMs <= nowMs ? promise?.dateMs : undefined;
+  const kept = from(afterMs, missedMs);
+  return kept.promisedMs === undefined || kept.promisedMs > nowMs ? kept : from(nowMs, missedMs);
+}
+
+/** Until an occurrence has ended, `afterMs` is the moment of the declaration, so no time near it or before it has run. */
+function firstTwinOf(times: Times, afterMs: number, promise: StoredTime): number | undefined {
+  return twinOf(times, Math.min(afterMs, promise.dateMs - promise.gapMs / 2), promise);
 }
 
 /** A time that is nearer to the last T stands for that one, which has run. */

@@ -19,6 +19,8 @@ export class ScheduleModel {
   cancelled = new Map<number, number>();
   #release: Release | undefined;
   #last: number | undefined;
+  /** The place in `ends` at which the schedule was declared or restored. */
+  #firstEnd = 0;
   #promise: { at: number; gap: number } | undefined;
   /** The occurrence that the agents had been sent when the orchestrator ended. */
   #sent: Sent | undefined;
@@ -87,6 +89,7 @@ export class ScheduleModel {
   restore(cancelled: Map<number, number>): void {
     this.#last = this.#promise = this.#sent = undefined;
     this.cancelled = new Map(cancelled);
+    this.#firstEnd = this.ends.length;
   }
 
   /** A new orchestrator begins. Without a `release`, it does not declare the schedule. */
@@ -112,7 +115,9 @@ export class ScheduleModel {
     const hasPassed = !isOverdue && release.next(last) <= now;
     if (isOverdue) this.#promiseAfter(twin === undefined ? at : last, twin);
     else this.#promiseAfter(hasPassed ? now : last);
-    const isMiss = isOverdue ? twin === undefined : twin <= now;
+    const isNew = this.ends.slice(this.#firstEnd).every((end) => end.endsWith("cancelled"));
+    const movedTo = isNew && gap > 0 ? this.#twinOf(at, gap, Math.min(last, at - gap / 2)) : twin;
+    const isMiss = isOverdue ? twin === undefined : movedTo <= now;
     if (isMiss && !this.cancelled.has(at)) this.ends.push(`${at} missed`);
     const moved = [...this.cancelled].filter(
       ([at, gap]) => at > last && !(this.#twinOf(at, gap, last) <= this.#last),
