@@ -19,7 +19,12 @@ import { isForRepl, type TypedLine } from "./command/typed-line.ts";
 import { undoTargetOf } from "./command/undo-entries.ts";
 import { writtenCommand } from "./command/written-command.ts";
 import type { KnownTree } from "./dashboard/tree-names.ts";
-import { askedAbout, type Described, restrictionIn } from "./grammar/described-roles.ts";
+import {
+  askedAbout,
+  type Described,
+  questionAbout,
+  restrictionIn,
+} from "./grammar/described-roles.ts";
 import { LanguageModelError } from "./grammar/language-model.ts";
 import { mayForbid } from "./grammar/negation-guard.ts";
 import { asOvernightOutages } from "./grammar/overnight.ts";
@@ -35,7 +40,7 @@ import {
 } from "./grammar/understand.ts";
 import type { Concern } from "./reports/concerns.ts";
 import { type PlaceReport, suspectsOf } from "./reports/place-report.ts";
-import { findCallFor } from "./state-questions.ts";
+import { stateWordsOf } from "./state-questions.ts";
 import { errorMessageOf } from "./terminal/exit.ts";
 import type { AgentRow } from "./terminal/row.ts";
 import type { Style } from "./terminal/style.ts";
@@ -287,11 +292,8 @@ export class Dialogue {
 
   async #handleSentence(sentence: string): Promise<number> {
     const { style, print } = this.#ports;
-    const found = await this.#findOf(sentence);
-    if (found !== undefined) {
-      print(style.dim(`running: ${writtenCommand(found.command, found.args)}`));
-      return (await this.#ports.perform(found)).exitCode;
-    }
+    const exitCode = await this.#answerFromStates(sentence);
+    if (exitCode !== undefined) return exitCode;
     // The mesh lists children with its other agents.
     const meanings = this.#interpretations(
       sentence.replace(/^(which|what|how many) children\b/i, "$1 agents"),
@@ -310,20 +312,39 @@ export class Dialogue {
     return 1;
   }
 
-  /** The `find` that answers a question about the states of a role. */
-  async #findOf(sentence: string): Promise<Call | undefined> {
-    const { commands, tree, ask } = this.#ports;
-    const asked = askedAbout(sentence, tree?.parts ?? []);
-    const find = commands.find(({ name }) => name === "find");
-    return asked && find && findCallFor(asked, find, ask);
+  /** Answers a question about the states of a role, or refuses one that `find` cannot take as it is. Undefined for any other sentence. */
+  async #answerFromStates(sentence: string): Promise<number | undefined> {
+    const { commands, tree, ask, perform, print, style } = this.#ports;
+    const simple = askedAbout(sentence, tree?.parts ?? []);
+    const { role, words = [] } = simple
+      ? { role: simple.role, words: [simple.word] }
+      : (questionAbout(sentence, tree?.parts ?? []) ?? {});
+    const command = commands.find(({ name }) => name === "find");
+    if (role === undefined || command === undefined) return undefined;
+    const { condition, namesField } = await stateWordsOf(role, words, command, ask);
+    if (simple !== undefined && condition !== undefined) {
+      const args = { kind: role, where: condition };
+      print(style.dim(`running: ${writtenCommand(command, args)}`));
+      return (await perform({ command, args })).exitCode;
+    }
+    if (simple !== undefined || (condition === undefined && !namesField)) return undefined;
+    print(
+      `I cannot read that condition. Write it for \`find\`, as in \`find ${role} FIELD=VALUE FIELD>NUMBER\`.`,
+    );
+    return 1;
   }
 
   /** What a sentence says about some agents of a role, if its change would affect them all. */
   #lostRestriction(sentence: string, meanings: readonly Understanding[]): Described | undefined {
     const restriction = restrictionIn(sentence, this.#ports.tree?.parts ?? []);
+    if (restriction === undefined) return undefined;
     const isForAll = ({ changes, command, arguments: args }: Understanding): boolean =>
-      changes && !SELF_LIMITING.includes(command ?? "") && targetOf(args) === restriction?.role;
-    return meanings.some(isForAll) ? restriction : undefined;
+      changes && !SELF_LIMITING.includes(command ?? "") && targetOf(args) === restriction.role;
+    // A word that the change cannot do without is its verb.
+    const shorter = sentence.replace(restriction.word, "").replace("  ", " ");
+    return meanings.some(isForAll) && this.#interpretations(shorter).some(isForAll)
+      ? restriction
+      : undefined;
   }
 
   /** The language model's proposal. It is shown as a command before anything runs. */

@@ -2,18 +2,26 @@
 import type { Match } from "../api/named/queries.ts";
 import type { Command } from "./command/command.ts";
 import type { Call } from "./command/method-call.ts";
-import { type Described, isNamedAfter } from "./grammar/described-roles.ts";
+import { isNamedAfter } from "./grammar/described-roles.ts";
 import { codeOf } from "./terminal/exit.ts";
 
 /** States whose fields are tried. */
 const SAMPLE = 100;
 
-/** The `find` for the agents that have the word as a field's value, or a flag of that name; undefined if no state has either. */
-export async function findCallFor(
-  { role, word }: Described,
+/** The condition of `find` that some of the words stand for, and whether one of them names a field. */
+export interface StateWords {
+  /** Such as `status=silent`, for a field's value or a flag's name. */
+  readonly condition: string | undefined;
+  readonly namesField: boolean;
+}
+
+/** Looks for the words in the states of a role. `command` is `find`. */
+export async function stateWordsOf(
+  role: string,
+  words: readonly string[],
   command: Command,
   ask: (call: Call) => Promise<unknown>,
-): Promise<Call | undefined> {
+): Promise<StateWords> {
   const matchesOf = async (args: object): Promise<readonly Match[]> =>
     ((await ask({ command, args: { kind: role, ...args } })) as { matches: Match[] }).matches;
   const sample = await matchesOf({ limit: SAMPLE }).catch((error: unknown) => {
@@ -22,18 +30,15 @@ export async function findCallFor(
     throw error;
   });
   const entries = sample.flatMap(({ fields }) => Object.entries(fields));
-  const callWith = (condition: string): Call => ({
-    command,
-    args: { kind: role, where: condition },
-  });
-  const [flag] =
-    entries.find(([field, value]) => typeof value === "boolean" && isNamedAfter(field, word)) ?? [];
-  if (flag !== undefined) return callWith(`${flag}=true`);
+  const named = entries.filter(([field]) => words.some((word) => isNamedAfter(field, word)));
+  const namesField = named.length > 0;
+  const [flag] = named.find(([, value]) => typeof value === "boolean") ?? [];
+  if (flag !== undefined) return { condition: `${flag}=true`, namesField };
   const texts = entries.filter(([, value]) => typeof value === "string").map(([field]) => field);
-  const spellings = [...new Set([word, word.toLowerCase(), word.toUpperCase()])];
+  const spellings = words.flatMap((word) => [word, word.toLowerCase(), word.toUpperCase()]);
   for (const field of new Set(texts)) {
     const [match] = await matchesOf({ where: { [field]: { in: spellings } }, limit: 1 });
-    if (match !== undefined) return callWith(`${field}=${match.fields[field]}`);
+    if (match !== undefined) return { condition: `${field}=${match.fields[field]}`, namesField };
   }
-  return undefined;
+  return { condition: undefined, namesField };
 }

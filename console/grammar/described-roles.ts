@@ -9,7 +9,8 @@ export interface Described {
 const ARTICLES = "(?:(?:the|my|our|all|any|those|these|of) )";
 const ASKING = "(?:which|what|how many|are there|list|find|show(?: me)?)";
 /** These words before a role leave none of its agents out. */
-const NO_RESTRICTION = /^(?:the|my|our|all|of|whole|entire)$/i;
+const NO_RESTRICTION =
+  /^(?:the|my|our|all|every|each|of|whole|entire|role|group|around|over|off|on|to|for|from|in|up|down)$/i;
 
 /** What a sentence asks for, if it is only a question such as "Which sensors are silent?" or "list the silent sensors". */
 export function askedAbout(sentence: string, roles: readonly string[]): Described | undefined {
@@ -21,10 +22,23 @@ export function askedAbout(sentence: string, roles: readonly string[]): Describe
     .find(Boolean);
 }
 
-/** The restriction in a sentence such as "restart the silent sensors". */
+/** The word that may restrict a role: the one before it, as in "restart silent sensors", or the last of "sensors that are silent". */
 export function restrictionIn(sentence: string, roles: readonly string[]): Described | undefined {
-  const form = `\\b${ARTICLES}+(?<word>[\\w-]+) ${rolePattern(roles)}(?![\\w/-])`;
-  return describedBy(form, sentence, roles);
+  const role = `${rolePattern(roles)}(?![\\w/-])`;
+  const clause = `\\b${role} (?:that|which|who|whose|where) (?:[\\w-]+ )*(?<word>[\\w-]+)`;
+  return [clause, `\\b(?<word>[\\w-]+) ${role}`]
+    .map((form) => describedBy(form, sentence, roles))
+    .find(Boolean);
+}
+
+/** The role and the further words of a question such as "Which sensors in oslo are not silent?". */
+export function questionAbout(
+  sentence: string,
+  roles: readonly string[],
+): { readonly role: string; readonly words: readonly string[] } | undefined {
+  const form = `^(?:which|how many) ${ARTICLES}*${rolePattern(roles)} (?<word>.+)`;
+  const found = describedBy(form, sentence, roles);
+  return found && { role: found.role, words: found.word.match(/[\w-]+/g) ?? [] };
 }
 
 /** Whether a field says what a word does: `silent` and `isSilent` do for "silent". */

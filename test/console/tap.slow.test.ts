@@ -242,7 +242,16 @@ test("the prompt gives no all-clear for a condition that it has not read", async
     "silent",
   ])
     expect(await typed(`find sensor ${condition}`), condition).toMatch(/error: find: where: /);
-  expect(await typed("restart the silent sensors")).toContain("nothing was changed");
-  expect(await typed("restart all the sensors")).toContain("Shall I");
+  for (const some of ["the silent sensors", "silent sensors", "all sensors that are silent"])
+    expect(await typed(`restart ${some}`), some).not.toContain("Shall I");
+  for (const line of [
+    "restart all the sensors",
+    "please restart sensors",
+    "route around the sensors",
+  ])
+    expect(await typed(line), line).toContain("Shall I");
+  for (const rest of ["are not silent", "have celsius above 8", "in oslo are silent"])
+    expect(await typed(`which sensors ${rest}?`), rest).toContain("cannot read that condition");
+  expect(await typed("which sensors are slow?")).toContain("running: ");
   expect(await typed("Which children are quarantined?")).toContain("agents --state quarantined");
 });
