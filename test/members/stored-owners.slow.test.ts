@@ -1,4 +1,6 @@
 // What a data directory has stored about the earlier owners of its places.
+import { chmodSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import { restoreTokenFloor } from "../../trust/authority/token-floor.ts";
@@ -6,10 +8,13 @@ import { copyOfData } from "../support/fixtures.ts";
 import { agentModule, createMesh } from "../support/mesh.ts";
 
 test("a stored conflict does not reach the member that came after it", async () => {
+  const dataDir = copyOfData("next-owner");
+  // Git does not keep the modes of key files.
+  for (const name of ["seal.key", "signer.sealed"]) chmodSync(join(dataDir, "audit", name), 0o600);
   await using mesh = await createMesh({
     agent: agentModule("damaged-sensor"),
     tree: { site: { agents: { sensor: { max: 1 } } } },
-    dataDir: copyOfData("next-owner"),
+    dataDir,
     log: "silent",
   });
   const [{ record }] = await mesh.conflicts.list();
