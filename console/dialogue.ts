@@ -8,6 +8,7 @@
 import { randomUUID } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { AvoidedRoute } from "../api/mesh/operation-api.ts";
+import type { RoleMatch } from "../api/mesh/role-queries.ts";
 import { isRecord } from "../coordination/primitives/values.ts";
 import { type IncidentReport, isIncidentReport } from "./catalog/observe/incident-command.ts";
 import type { WhyReport } from "./catalog/observe/why-command.ts";
@@ -301,7 +302,7 @@ export class Dialogue {
     const lost = this.#lostRestriction(sentence, meanings);
     if (lost !== undefined) {
       print(
-        `I cannot choose only the ${lost.word} ones, so nothing was changed. List them with \`find ${lost.role} FIELD=VALUE\`, and name each.`,
+        `I cannot tell which agents of ${lost.role} you mean, so nothing was changed. List them with \`find ${lost.role} FIELD=VALUE\`, and name each.`,
       );
       return 1;
     }
@@ -325,7 +326,9 @@ export class Dialogue {
     if (simple !== undefined && condition !== undefined) {
       const args = { kind: role, where: condition };
       print(style.dim(`running: ${writtenCommand(command, args)}`));
-      return (await perform({ command, args })).exitCode;
+      const { data, exitCode } = await perform({ command, args });
+      this.#remember({ command, args }, data);
+      return exitCode;
     }
     if (simple !== undefined || (condition === undefined && !namesField)) return undefined;
     print(
@@ -340,9 +343,10 @@ export class Dialogue {
     if (restriction === undefined) return undefined;
     const isForAll = ({ changes, command, arguments: args }: Understanding): boolean =>
       changes && !SELF_LIMITING.includes(command ?? "") && targetOf(args) === restriction.role;
-    // A word that the change cannot do without is its verb.
+    if (!meanings.some(isForAll)) return undefined;
+    // A word before the role that the change cannot do without is its verb.
     const shorter = sentence.replace(restriction.word, "").replace("  ", " ");
-    return meanings.some(isForAll) && this.#interpretations(shorter).some(isForAll)
+    return restriction.isClause || this.#interpretations(shorter).some(isForAll)
       ? restriction
       : undefined;
   }
@@ -439,6 +443,12 @@ export class Dialogue {
       this.#place = data.target;
       this.#offered = this.#wantedOf(data);
       this.#question = SHALL_I;
+      return;
+    }
+    if (call.command.name === "find") {
+      const { matches } = data as { readonly matches: readonly RoleMatch[] };
+      this.#agents = matches.slice(0, MAX_NAMED).map(({ address }) => address);
+      this.#place = undefined;
       return;
     }
     const { concerns = [] } = (isRecord(data) ? data : {}) as { concerns?: readonly Concern[] };

@@ -10,7 +10,7 @@ import type { TypedLine } from "./typed-line.ts";
 import { splitLine } from "./words.ts";
 
 /** Characters found only in an address or a list of stages. */
-const ADDRESSED = /[\d/,:_]/;
+const ADDRESSED = /[\d/,:_-]/;
 
 /** Why a line must be confirmed, as a sentence ("" when the command always asks); undefined when it may run at once. */
 export function reasonToConfirm(typed: TypedLine, line: string): string | undefined {

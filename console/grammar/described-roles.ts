@@ -10,7 +10,7 @@ const ARTICLES = "(?:(?:the|my|our|all|any|those|these|of) )";
 const ASKING = "(?:which|what|how many|are there|list|find|show(?: me)?)";
 /** These words before a role leave none of its agents out. */
 const NO_RESTRICTION =
-  /^(?:the|my|our|all|every|each|of|whole|entire|role|group|around|over|off|on|to|for|from|in|up|down)$/i;
+  /^(?:the|my|our|all|every|each|of|whole|entire|role|group|around|over|to|for|from|in)$/i;
 
 /** What a sentence asks for, if it is only a question such as "Which sensors are silent?" or "list the silent sensors". */
 export function askedAbout(sentence: string, roles: readonly string[]): Described | undefined {
@@ -22,13 +22,21 @@ export function askedAbout(sentence: string, roles: readonly string[]): Describe
     .find(Boolean);
 }
 
-/** The word that may restrict a role: the one before it, as in "restart silent sensors", or the last of "sensors that are silent". */
-export function restrictionIn(sentence: string, roles: readonly string[]): Described | undefined {
-  const role = `${rolePattern(roles)}(?![\\w/-])`;
-  const clause = `\\b${role} (?:that|which|who|whose|where) (?:[\\w-]+ )*(?<word>[\\w-]+)`;
-  return [clause, `\\b(?<word>[\\w-]+) ${role}`]
-    .map((form) => describedBy(form, sentence, roles))
-    .find(Boolean);
+/**
+ * What may restrict a role: a clause after it, as in "sensors that are silent" or "sensors in site-2", or else the word before
+ * it, as in "restart silent sensors".
+ */
+export function restrictionIn(
+  sentence: string,
+  roles: readonly string[],
+): (Described & { readonly isClause?: true }) | undefined {
+  const role = `\\b${rolePattern(roles)}(?![\\w/-])`;
+  const place = `(?:in|of|at|on)(?= ${ARTICLES}*(?:${roles.join("|")}|sector|cluster))`;
+  const clause = new RegExp(`${role} (?<word>that|which|who|whose|where|${place})\\b`, "i");
+  const { role: written, word } = clause.exec(sentence)?.groups ?? {};
+  const known = roles.find((each) => each.toLowerCase() === written?.toLowerCase());
+  if (known !== undefined) return { role: known, word, isClause: true };
+  return describedBy(`\\b(?<word>[\\w-]+) ${role}`, sentence, roles);
 }
 
 /** The role and the further words of a question such as "Which sensors in oslo are not silent?". */

@@ -242,7 +242,12 @@ test("the prompt gives no all-clear for a condition that it has not read", async
     "silent",
   ])
     expect(await typed(`find sensor ${condition}`), condition).toMatch(/error: find: where: /);
-  for (const some of ["the silent sensors", "silent sensors", "all sensors that are silent"])
+  for (const some of [
+    "the silent sensors",
+    "silent sensors",
+    "all sensors that are silent",
+    "the down sensors",
+  ])
     expect(await typed(`restart ${some}`), some).not.toContain("Shall I");
   for (const line of [
     "restart all the sensors",
@@ -254,4 +259,27 @@ test("the prompt gives no all-clear for a condition that it has not read", async
     expect(await typed(`which sensors ${rest}?`), rest).toContain("cannot read that condition");
   expect(await typed("which sensors are slow?")).toContain("running: ");
   expect(await typed("Which children are quarantined?")).toContain("agents --state quarantined");
+});
+
+test("a change in plain words covers no more than the sensors that were meant", async () => {
+  const { mesh, dataDir } = await site({
+    tree: {
+      site: { agents: { sensor: { max: 3 } } },
+      depot: { clusters: 2, agents: { sensor: 2 } },
+    },
+  });
+  await mesh.ask("sensor-b", { set: { status: "silent" } });
+  const typed = async (...lines) => {
+    const { stdout, stderr } = await commandLine(dataDir, "attach", {
+      input: `${lines.join("\n")}\n`,
+    });
+    return stdout + stderr;
+  };
+  for (const line of ["restart silent sensors in depot-2", "please restart the sensors in depot-2"])
+    expect(await typed(line), line).not.toMatch(/^ +restart sensor$/m);
+  for (const verb of ["freeze", "restart"]) {
+    const said = await typed("which sensors are silent?", `please ${verb} them`);
+    expect(said.match(new RegExp(`^ {2}${verb}\\b.*$`, "gm"))).toEqual([`  ${verb} site/sensor-b`]);
+  }
+  expect(await typed("ask sensor-b hello")).toContain("READY");
 });
