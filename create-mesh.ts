@@ -1,8 +1,8 @@
-import type { Mesh, MeshWithKinds, MeshWithTree } from "./api/mesh/mesh-api.ts";
-import type { MeshOptions } from "./api/mesh/mesh-options.ts";
-import type { WithTree, WithTreeOptions } from "./api/mesh/tree-access.ts";
-import type { Devices } from "./api/named/device-access.ts";
-import type { UntypedKinds } from "./api/named/handle.ts";
+import type { Mesh, MeshWithKinds, MeshWithTree } from "./base/api/mesh/mesh-api.ts";
+import type { MeshOptions } from "./base/api/mesh/mesh-options.ts";
+import type { WithTree, WithTreeOptions } from "./base/api/mesh/tree-access.ts";
+import type { Devices } from "./base/api/named/device-access.ts";
+import type { UntypedKinds } from "./base/api/named/handle.ts";
 import { withHealthAlerts } from "./console/reports/health-alerts.ts";
 import { startMesh } from "./runtime/start/start-mesh.ts";
 

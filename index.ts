@@ -6,7 +6,7 @@ export {
   type Probe,
   type Received,
   type UntimedWait,
-} from "./api/actor/behavior.ts";
+} from "./base/api/actor/behavior.ts";
 export type {
   ActorContext,
   AgentDelegateOptions,
@@ -20,8 +20,8 @@ export type {
   Timer,
   Timers,
   TokenRequest,
-} from "./api/actor/context.ts";
-export type { ErrorDetails } from "./api/actor/error-details.ts";
+} from "./base/api/actor/context.ts";
+export type { ErrorDetails } from "./base/api/actor/error-details.ts";
 export {
   AgentFailedError,
   AskCycleError,
@@ -32,9 +32,9 @@ export {
   SpawnLimitError,
   UndeliverableError,
   UnknownActorError,
-} from "./api/actor/errors.ts";
-export * from "./api/actor/event-type.ts";
-export { later } from "./api/actor/later.ts";
+} from "./base/api/actor/errors.ts";
+export * from "./base/api/actor/event-type.ts";
+export { later } from "./base/api/actor/later.ts";
 export {
   type AcknowledgeMessage,
   type AnswerMessage,
@@ -52,12 +52,12 @@ export {
   type ThawMessage,
   VERBS,
   type Verb,
-} from "./api/actor/message.ts";
-export type { AgentClock, AgentLog, Clock, Log, Random } from "./api/actor/ports.ts";
-export type { Receipt, ReceiptStatus } from "./api/actor/receipt.ts";
-export type { ActorRef, RoleRef, Target } from "./api/actor/ref.ts";
-export { RefusalError, type RefusalReason, refuse } from "./api/actor/refusal.ts";
-export type { Presence, RemoteSystem } from "./api/actor/remote-system.ts";
+} from "./base/api/actor/message.ts";
+export type { AgentClock, AgentLog, Clock, Log, Random } from "./base/api/actor/ports.ts";
+export type { Receipt, ReceiptStatus } from "./base/api/actor/receipt.ts";
+export type { ActorRef, RoleRef, Target } from "./base/api/actor/ref.ts";
+export { RefusalError, type RefusalReason, refuse } from "./base/api/actor/refusal.ts";
+export type { Presence, RemoteSystem } from "./base/api/actor/remote-system.ts";
 export {
   type Answer,
   type Conflict,
@@ -69,10 +69,10 @@ export {
   ready,
   type Transit,
   type Trinary,
-} from "./api/actor/result.ts";
-export type { Signal } from "./api/actor/signal.ts";
-export { UnsupportedValueError } from "./api/actor/unsupported-value.ts";
-export type * from "./api/mesh/agent-api.ts";
+} from "./base/api/actor/result.ts";
+export type { Signal } from "./base/api/actor/signal.ts";
+export { UnsupportedValueError } from "./base/api/actor/unsupported-value.ts";
+export type * from "./base/api/mesh/agent-api.ts";
 export type {
   Backup,
   BackupFile,
@@ -82,8 +82,8 @@ export type {
   BackupResult,
   BackupSchedule,
   BackupStatus,
-} from "./api/mesh/backup-api.ts";
-export type * from "./api/mesh/broadcast-api.ts";
+} from "./base/api/mesh/backup-api.ts";
+export type * from "./base/api/mesh/broadcast-api.ts";
 export type {
   Cut,
   CutGather,
@@ -91,15 +91,15 @@ export type {
   CutOperation,
   CutShare,
   CutSnapshot,
-} from "./api/mesh/cut.ts";
-export { CutError } from "./api/mesh/cut.ts";
-export type * from "./api/mesh/dead-letter-api.ts";
-export type * from "./api/mesh/inspection-api.ts";
-export { LlmError } from "./api/mesh/llm-api.ts";
-export type * from "./api/mesh/mesh-api.ts";
-export type { MeshWithKinds } from "./api/mesh/mesh-api.ts";
-export type * from "./api/mesh/mesh-events.ts";
-export type * from "./api/mesh/mesh-options.ts";
+} from "./base/api/mesh/cut.ts";
+export { CutError } from "./base/api/mesh/cut.ts";
+export type * from "./base/api/mesh/dead-letter-api.ts";
+export type * from "./base/api/mesh/inspection-api.ts";
+export { LlmError } from "./base/api/mesh/llm-api.ts";
+export type * from "./base/api/mesh/mesh-api.ts";
+export type { MeshWithKinds } from "./base/api/mesh/mesh-api.ts";
+export type * from "./base/api/mesh/mesh-events.ts";
+export type * from "./base/api/mesh/mesh-options.ts";
 export type {
   FrameTransport,
   LostNode,
@@ -108,15 +108,15 @@ export type {
   Nodes,
   NodesStatus,
   SharedRecord,
-} from "./api/mesh/node-api.ts";
-export type * from "./api/mesh/operation-api.ts";
-export type * from "./api/mesh/role-queries.ts";
-export type { CascadeSchedule } from "./api/mesh/schedule-api.ts";
-export type * from "./api/mesh/status-api.ts";
-export type * from "./api/mesh/supervision.ts";
-export type * from "./api/mesh/task-api.ts";
-export type * from "./api/mesh/tree.ts";
-export type * from "./api/mesh/tree-access.ts";
+} from "./base/api/mesh/node-api.ts";
+export type * from "./base/api/mesh/operation-api.ts";
+export type * from "./base/api/mesh/role-queries.ts";
+export type { CascadeSchedule } from "./base/api/mesh/schedule-api.ts";
+export type * from "./base/api/mesh/status-api.ts";
+export type * from "./base/api/mesh/supervision.ts";
+export type * from "./base/api/mesh/task-api.ts";
+export type * from "./base/api/mesh/tree.ts";
+export type * from "./base/api/mesh/tree-access.ts";
 export type {
   AllForecastOptions,
   AllOptions,
@@ -125,13 +125,13 @@ export type {
   AllResult,
   AllSkipReason,
   KindDelegateOptions,
-} from "./api/named/all.ts";
-export type * from "./api/named/browse.ts";
-export { DestroyError, type DestroyFailure } from "./api/named/destroy-error.ts";
-export type * from "./api/named/device-access.ts";
-export type * from "./api/named/devices.ts";
-export type * from "./api/named/events.ts";
-export type * from "./api/named/every.ts";
+} from "./base/api/named/all.ts";
+export type * from "./base/api/named/browse.ts";
+export { DestroyError, type DestroyFailure } from "./base/api/named/destroy-error.ts";
+export type * from "./base/api/named/device-access.ts";
+export type * from "./base/api/named/devices.ts";
+export type * from "./base/api/named/events.ts";
+export type * from "./base/api/named/every.ts";
 export type {
   AgentHandle,
   CallOptions,
@@ -139,7 +139,7 @@ export type {
   NamedAccess,
   OneWayHandle,
   OneWayOptions,
-} from "./api/named/handle.ts";
+} from "./base/api/named/handle.ts";
 export {
   type Action,
   defineKind,
@@ -147,7 +147,7 @@ export {
   type KindDefinition,
   type PreparedAction,
   type ValidatedAction,
-} from "./api/named/kind.ts";
+} from "./base/api/named/kind.ts";
 export type {
   AccessRequest,
   CallOrigin,
@@ -163,8 +163,15 @@ export type {
   Schedule,
   ScheduledCall,
   User,
-} from "./api/named/kind-context.ts";
-export type { Llm, LlmEvent, LlmRequest, LlmResult, LlmStream, LlmTools } from "./api/named/llm.ts";
+} from "./base/api/named/kind-context.ts";
+export type {
+  Llm,
+  LlmEvent,
+  LlmRequest,
+  LlmResult,
+  LlmStream,
+  LlmTools,
+} from "./base/api/named/llm.ts";
 export {
   type ActionTool,
   type ActionToolOptions,
@@ -173,8 +180,8 @@ export {
   type FunctionTool,
   type ToolCallContext,
   type ToolDescription,
-} from "./api/named/llm-tools.ts";
-export type * from "./api/named/mqtt.ts";
+} from "./base/api/named/llm-tools.ts";
+export type * from "./base/api/named/mqtt.ts";
 export type {
   ActionActivity,
   ActionOutline,
@@ -186,57 +193,61 @@ export type {
   RankedAgent,
   RankingQuery,
   UnreadableStates,
-} from "./api/named/named-agents.ts";
-export type * from "./api/named/queries.ts";
-export type * from "./api/named/runs.ts";
-export type * from "./api/named/services.ts";
+} from "./base/api/named/named-agents.ts";
+export type * from "./base/api/named/queries.ts";
+export type * from "./base/api/named/runs.ts";
+export type * from "./base/api/named/services.ts";
 export {
   type ReceivedSignal,
   type ReceiveOptions,
   type SignalType,
   signal,
-} from "./api/named/signals.ts";
-export type { StandardSchema } from "./api/named/standard-schema.ts";
-export type * from "./api/named/steps.ts";
-export * from "./api/named/tables.ts";
-export type * from "./api/named/transfer.ts";
-export type * from "./api/named/watches.ts";
-export type { CloseReason } from "./api/protocol/frames.ts";
-export type * from "./api/services/alert-api.ts";
-export type * from "./api/services/backlog-api.ts";
-export type * from "./api/services/circuit-api.ts";
-export type * from "./api/services/conflict-api.ts";
-export type * from "./api/services/failure-api.ts";
-export type * from "./api/services/freeze-api.ts";
-export type * from "./api/services/heal-api.ts";
-export type * from "./api/services/incident-api.ts";
-export type { Journal, JournalRestored, JournalStatus } from "./api/services/journal-api.ts";
-export type * from "./api/services/live-api.ts";
-export type * from "./api/services/log-api.ts";
-export type * from "./api/services/mode-api.ts";
-export type * from "./api/services/reload-api.ts";
-export type * from "./api/services/restart-api.ts";
-export type * from "./api/services/roles-api.ts";
-export type * from "./api/services/scale-api.ts";
-export type * from "./api/services/store-api.ts";
-export type * from "./api/services/tap-api.ts";
-export type * from "./api/services/threat-api.ts";
-export type * from "./api/services/trace-api.ts";
-export type * from "./api/services/trust-api.ts";
-export type * from "./api/services/why-api.ts";
+} from "./base/api/named/signals.ts";
+export type { StandardSchema } from "./base/api/named/standard-schema.ts";
+export type * from "./base/api/named/steps.ts";
+export * from "./base/api/named/tables.ts";
+export type * from "./base/api/named/transfer.ts";
+export type * from "./base/api/named/watches.ts";
+export type { CloseReason } from "./base/api/protocol/frames.ts";
+export type * from "./base/api/services/alert-api.ts";
+export type * from "./base/api/services/backlog-api.ts";
+export type * from "./base/api/services/circuit-api.ts";
+export type * from "./base/api/services/conflict-api.ts";
+export type * from "./base/api/services/failure-api.ts";
+export type * from "./base/api/services/freeze-api.ts";
+export type * from "./base/api/services/heal-api.ts";
+export type * from "./base/api/services/incident-api.ts";
+export type { Journal, JournalRestored, JournalStatus } from "./base/api/services/journal-api.ts";
+export type * from "./base/api/services/live-api.ts";
+export type * from "./base/api/services/log-api.ts";
+export type * from "./base/api/services/mode-api.ts";
+export type * from "./base/api/services/reload-api.ts";
+export type * from "./base/api/services/restart-api.ts";
+export type * from "./base/api/services/roles-api.ts";
+export type * from "./base/api/services/scale-api.ts";
+export type * from "./base/api/services/store-api.ts";
+export type * from "./base/api/services/tap-api.ts";
+export type * from "./base/api/services/threat-api.ts";
+export type * from "./base/api/services/trace-api.ts";
+export type * from "./base/api/services/trust-api.ts";
+export type * from "./base/api/services/why-api.ts";
+export type { RemoteClockReading } from "./base/coordination/clocks/remote-clocks.ts";
+export type { Kpi } from "./base/coordination/kpis/kpi.ts";
+export type { Kpis } from "./base/coordination/kpis/kpis.ts";
+export type { ArrivalTime } from "./base/coordination/planning/arrival-time.ts";
+export type { QuorumDecision, QuorumOf } from "./base/coordination/planning/quorum.ts";
+export type {
+  AgentHealth,
+  DownReason,
+  LastError,
+} from "./base/coordination/registry/agent-health.ts";
+export { isReady, notifyReady } from "./base/platform/deploys.ts";
 export { meshMetrics } from "./console/cli/mesh-metrics.ts";
 export { type MeshServer, type ServeOptions, serveMesh } from "./console/cli/serve-mesh.ts";
-export type { RemoteClockReading } from "./coordination/clocks/remote-clocks.ts";
-export type { Kpi } from "./coordination/kpis/kpi.ts";
-export type { Kpis } from "./coordination/kpis/kpis.ts";
-export type { ArrivalTime } from "./coordination/planning/arrival-time.ts";
-export type { QuorumDecision, QuorumOf } from "./coordination/planning/quorum.ts";
-export type { AgentHealth, DownReason, LastError } from "./coordination/registry/agent-health.ts";
 export { createMesh } from "./create-mesh.ts";
+export type * from "./features/network/web/api.ts";
+export { attachMesh } from "./features/network/web/attach-mesh.ts";
 export type { ActorResource } from "./mailbox/actor-resource.ts";
-export type * from "./network/web/api.ts";
-export { attachMesh } from "./network/web/attach-mesh.ts";
-export { isReady, notifyReady } from "./platform/deploys.ts";
 export { type AskLlmOptions, askLlm } from "./runtime/main/ask-llm.ts";
 export {
   type AgentChange,

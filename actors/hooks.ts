@@ -3,11 +3,11 @@
  * after it, it reaches through {@link Hooks}. Each interface has one implementing class, so that calls stay monomorphic.
  */
 
-import type { OperationEnvelope } from "../api/actor/context.ts";
-import type { Receipt, WaitingReceipt } from "../api/actor/receipt.ts";
-import type { ConflictDetail, Result } from "../api/actor/result.ts";
-import type { FailureClass } from "../api/services/failure-api.ts";
-import type { Incident } from "../api/services/incident-api.ts";
+import type { OperationEnvelope } from "../base/api/actor/context.ts";
+import type { Receipt, WaitingReceipt } from "../base/api/actor/receipt.ts";
+import type { ConflictDetail, Result } from "../base/api/actor/result.ts";
+import type { FailureClass } from "../base/api/services/failure-api.ts";
+import type { Incident } from "../base/api/services/incident-api.ts";
 import type { WordMemory } from "../mailbox/copy.ts";
 import type { Header } from "../mailbox/header.ts";
 import type { DeadMark, MessageName } from "../mailbox/journal-entry.ts";

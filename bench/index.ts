@@ -1,7 +1,7 @@
 // The entry point of `npm run bench`. The benchmarks run in a child process, because one that keeps its thread busy
 // could not react to Ctrl-C.
 import { fileURLToPath } from "node:url";
-import { loaderFlags } from "../platform/package-files.ts";
+import { loaderFlags } from "../base/platform/package-files.ts";
 import { runContained } from "./harness/containment.ts";
 import { moduleUrl } from "./harness/threads.ts";
 

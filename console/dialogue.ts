@@ -7,9 +7,9 @@
 
 import { randomUUID } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
-import type { AvoidedRoute } from "../api/mesh/operation-api.ts";
-import type { RoleMatch } from "../api/mesh/role-queries.ts";
-import { isRecord } from "../coordination/primitives/values.ts";
+import type { AvoidedRoute } from "../base/api/mesh/operation-api.ts";
+import type { RoleMatch } from "../base/api/mesh/role-queries.ts";
+import { isRecord } from "../base/coordination/primitives/values.ts";
 import { type IncidentReport, isIncidentReport } from "./catalog/observe/incident-command.ts";
 import type { WhyReport } from "./catalog/observe/why-command.ts";
 import { notUnderstood } from "./catalog/say-command.ts";

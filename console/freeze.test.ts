@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import type { FreezeResult } from "../api/services/freeze-api.ts";
+import type { FreezeResult } from "../base/api/services/freeze-api.ts";
 import { writeCut } from "../storage/freeze/cut-file.ts";
 import { cutOf, messageTo, snapshotOf } from "../test/support/cut.ts";
 import { Host } from "../test/support/host.ts";

@@ -1,5 +1,5 @@
 import { afterAll, assert, beforeAll, test } from "vitest";
-import type { RecordedOperation } from "../api/services/trace-api.ts";
+import type { RecordedOperation } from "../base/api/services/trace-api.ts";
 import { Host } from "../test/support/host.ts";
 
 const host = new Host();

@@ -1,5 +1,5 @@
 /** Opens the HTTP front end for `start` and builds the message that announces it. */
-import type { Mesh } from "../api/mesh/mesh-api.ts";
+import type { Mesh } from "../base/api/mesh/mesh-api.ts";
 import type { Command } from "./command/command.ts";
 import { randomToken, tokenFromFile } from "./http/http-token.ts";
 import { HttpServer, type HttpServerOptions } from "./http-server.ts";

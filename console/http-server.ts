@@ -11,12 +11,12 @@ import { createServer as createTlsServer, type Server as TlsServer } from "node:
 import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
-import type { Mesh } from "../api/mesh/mesh-api.ts";
-import { JOIN_PATH } from "../api/protocol/frames.ts";
-import { systemClock } from "../platform/clock.ts";
-import { toDateMs } from "../platform/dates.ts";
-import { isReady } from "../platform/deploys.ts";
-import { guardOpenFiles } from "../platform/files/open-files.ts";
+import type { Mesh } from "../base/api/mesh/mesh-api.ts";
+import { JOIN_PATH } from "../base/api/protocol/frames.ts";
+import { systemClock } from "../base/platform/clock.ts";
+import { toDateMs } from "../base/platform/dates.ts";
+import { isReady } from "../base/platform/deploys.ts";
+import { guardOpenFiles } from "../base/platform/files/open-files.ts";
 import { A2aHttp, type A2aPlace, a2aPlaceOf } from "./a2a/a2a-http.ts";
 import { argumentsSchema, type Command, type MeshCommand } from "./command/command.ts";
 import { meshCommandNamed } from "./command/line.ts";

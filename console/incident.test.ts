@@ -1,5 +1,5 @@
 import { afterEach, assert, beforeEach, test } from "vitest";
-import { systemClock } from "../platform/clock.ts";
+import { systemClock } from "../base/platform/clock.ts";
 import { Host, type Said } from "../test/support/host.ts";
 import type { IncidentReport } from "./catalog/observe/incident-command.ts";
 

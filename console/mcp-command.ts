@@ -1,5 +1,5 @@
 /** The `mcp` command: serves a running mesh to Model Context Protocol clients. */
-import { systemClock } from "../platform/clock.ts";
+import { systemClock } from "../base/platform/clock.ts";
 import { ATTACH_PARAMETERS } from "./attach.ts";
 import { type FrontEndCommand, frontEndCommand } from "./command/command.ts";
 import { dataFolder, type FrontEnd, say } from "./command/front-end.ts";

@@ -10,8 +10,8 @@ import {
   createInterface,
   type Interface,
 } from "node:readline";
-import type { Alert } from "../api/services/alert-api.ts";
-import { untilAborted } from "../platform/until-aborted.ts";
+import type { Alert } from "../base/api/services/alert-api.ts";
+import { untilAborted } from "../base/platform/until-aborted.ts";
 import type { Command } from "./command/command.ts";
 import { complete } from "./command/completion.ts";
 import { reasonToConfirm } from "./command/confirmation.ts";

@@ -2,7 +2,7 @@ import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { assert, beforeEach, test } from "vitest";
-import type { GrowResult, ScaleStatus, ShrinkResult } from "../api/services/scale-api.ts";
+import type { GrowResult, ScaleStatus, ShrinkResult } from "../base/api/services/scale-api.ts";
 import { FakeMesh } from "../test/support/fake-mesh.ts";
 import { Person } from "../test/support/person.ts";
 import { COMMANDS } from "./cli/commands.ts";

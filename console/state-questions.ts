@@ -1,5 +1,5 @@
 /** Answers "Which sensors are silent?" from the agents' own states, where a field has that word. */
-import type { Match } from "../api/named/queries.ts";
+import type { Match } from "../base/api/named/queries.ts";
 import type { Command } from "./command/command.ts";
 import type { Call } from "./command/method-call.ts";
 import { isNamedAfter } from "./grammar/described-roles.ts";

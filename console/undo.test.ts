@@ -1,5 +1,5 @@
 import { assert, beforeEach, describe, test } from "vitest";
-import type { GrowResult } from "../api/services/scale-api.ts";
+import type { GrowResult } from "../base/api/services/scale-api.ts";
 import { FakeMesh } from "../test/support/fake-mesh.ts";
 import { COMMANDS } from "./cli/commands.ts";
 import { localLine } from "./command/line.ts";

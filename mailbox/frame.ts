@@ -117,7 +117,7 @@ export const FrameFlag = {
    * A durable message that will be sent again if this node loses its lease before the server has the journal entry:
    * the turn of a durable message sent it, or (with NAMED) another node did. The sends of a named agent have it too,
    * because its action is void as a whole, and so do those that may show a change which the takeover undoes.
-   * See `network/nodes/replication/fenced-turns.ts`.
+   * See `features/network/nodes/replication/fenced-turns.ts`.
    */
   PROVISIONAL: 16384,
   /** A TELL from an agent's own timer, whose key is `operation`. It is void once the timer has ended: see `cell-timers.ts`. */

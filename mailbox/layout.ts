@@ -105,7 +105,7 @@ export const CONTROL_LAMPORT_F64 = 24;
 export const CONTROL_TRACED = 50;
 /** The thread's `threadId`; 0 until it starts. */
 export const CONTROL_THREAD_ID = 47;
-/** The operating system's id of the thread, or 0; see `platform/core-waits.ts`. */
+/** The operating system's id of the thread, or 0; see `base/platform/core-waits.ts`. */
 export const CONTROL_SYSTEM_THREAD_ID = 51;
 /** Promises of `later` that have not settled; see `actors/cell/open-laters.ts`. */
 export const CONTROL_OPEN_LATERS = 52;

@@ -12,10 +12,10 @@ const ROOT = fileURLToPath(new URL("../", import.meta.url));
 const ENTRY_POINTS = [
   "index.ts",
   "testing/index.ts",
-  "client/node.ts",
-  "client/react.ts",
-  "ai/index.ts",
-  "ai/react.ts",
+  "features/client/node.ts",
+  "features/client/react.ts",
+  "features/ai/index.ts",
+  "features/ai/react.ts",
 ];
 const HEAD = `# API reference
 

@@ -8,6 +8,8 @@ const STAMP = "dist/.build-stamp";
 /** Names that no build reads: hidden files, installed packages, tests and their data, prose and the build's own output. */
 const NOT_A_SOURCE =
   /^(?:\..*|node_modules|dist|fixtures|llms-full\.txt|.*\.(?:test\.ts|md|log|tgz))$/;
+/** The build's copy of the Python client, in the root. */
+const COPY = "client";
 /** Hidden files in dist/ are records, such as the stamp itself and that of the type check. */
 const NOT_AN_OUTPUT = /^\./;
 
@@ -16,7 +18,7 @@ function stateOf(directory, ignored) {
   const hash = createHash("sha256");
   const visit = (parent) => {
     for (const entry of readdirSync(parent, { withFileTypes: true })) {
-      if (ignored.test(entry.name)) continue;
+      if (ignored.test(entry.name) || (parent === directory && entry.name === COPY)) continue;
       const path = join(parent, entry.name);
       if (entry.isDirectory()) visit(path);
       else {

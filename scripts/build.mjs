@@ -4,7 +4,7 @@
 // Arguments go to the compiler: `--noCheck` skips the type check, which is most of its time.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { copyFileSync, mkdirSync, readdirSync } from "node:fs";
+import { copyFileSync, cpSync, mkdirSync, readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { buildIfChanged } from "./build-stamp.mjs";
 import { writeFullText } from "./llms-full.mjs";
@@ -46,5 +46,7 @@ async function build() {
     for (const name of readdirSync(root + directory).filter((each) => pattern.test(each)))
       copyFileSync(`${root}${directory}/${name}`, `${root}dist/${directory}/${name}`);
   }
+  // Users install the Python client by this path.
+  cpSync(`${root}features/client/python`, `${root}client/python`, { recursive: true });
   return compiled;
 }

@@ -22,7 +22,7 @@ const isPackage = (id) => PACKAGES.test(id) && !id.startsWith("node:");
 function entryPoints() {
   // The built-in agents keep the paths that journals name; see `codeUrl`.
   const sourceOf = (name) =>
-    name.replace(/^adapters\//, "network/$&").replace(/^demo\//, "testing/$&");
+    name.replace(/^adapters\//, "features/network/$&").replace(/^demo\//, "testing/$&");
   return Object.fromEntries(ENTRY_POINTS.map((name) => [name, `${sourceOf(name)}.ts`]));
 }
 
@@ -30,7 +30,7 @@ function entryPoints() {
 const APART = new Set([
   "supervisors/conflicts/store/log-copy-thread",
   "supervisors/conflicts/store/log-thread",
-  "named/stores/sqlite-thread",
+  "features/named/stores/sqlite-thread",
   "storage/journal/journal-worker",
 ]);
 
@@ -57,7 +57,7 @@ const REAL_TIMERS = Object.fromEntries(
     "clearInterval",
     "setImmediate",
     "clearImmediate",
-  ].map((name) => [name, [`${root}platform/real-timers.ts`, name]]),
+  ].map((name) => [name, [`${root}base/platform/real-timers.ts`, name]]),
 );
 
 /** Matches the files and all modules that they load at once, without `import()`. */
@@ -76,7 +76,7 @@ const assembly = loadedBy("runtime/start/assemble-mesh.ts");
 const main = loadedBy("runtime/backups/backed-up-mesh.ts");
 const worker = loadedBy("runtime/workers/worker.ts");
 const namedMain = loadedBy("runtime/named/named-agents.ts");
-const namedWorker = loadedBy("named/named-agent.ts");
+const namedWorker = loadedBy("features/named/named-agent.ts");
 
 /**
  * The chunks of a start, in the order of loading. A module goes into the first that matches, with its dependencies, or
@@ -84,7 +84,10 @@ const namedWorker = loadedBy("named/named-agent.ts");
  */
 const GROUPS = [
   // With the clock and the timers, so that the import of the package takes them before a test can fake them.
-  { name: "api", test: loadedBy("index.ts", "platform/clock.ts", "platform/real-timers.ts") },
+  {
+    name: "api",
+    test: loadedBy("index.ts", "base/platform/clock.ts", "base/platform/real-timers.ts"),
+  },
   // All that main loads before it starts the workers.
   { name: "words", test: (id) => boot(id) && (worker(id) || namedWorker(id)) },
   { name: "boot", test: boot },
@@ -94,8 +97,8 @@ const GROUPS = [
   { name: "named-worker", test: namedWorker },
   { name: "named-agents", test: namedMain },
   { name: "main-services", test: main },
-  { name: "signing", test: loadedBy("trust/authority/trust-service.ts") },
-  { name: "llm", test: loadedBy("llm/mesh-model.ts") },
+  { name: "signing", test: loadedBy("base/trust/authority/trust-service.ts") },
+  { name: "llm", test: loadedBy("features/llm/mesh-model.ts") },
   { name: "adapters", test: /\/adapters\//, minShareCount: 2 },
 ];
 
@@ -166,11 +169,11 @@ async function bundleClient() {
   const one = (input, name, options, output) =>
     build({
       cwd: root,
-      input: `client/${input}.ts`,
+      input: `features/client/${input}.ts`,
       transform: { target: "es2022" },
       ...options,
       output: {
-        file: `dist/client/${name}.js`,
+        file: `dist/features/client/${name}.js`,
         format: "esm",
         comments: { legal: true },
         ...output,

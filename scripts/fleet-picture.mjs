@@ -10,7 +10,7 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { openBrowser } from "../bench/harness/browser.ts";
 import { createMesh } from "../dist/index.js";
-import { KeyRecords } from "../network/devices/key-records.ts";
+import { KeyRecords } from "../features/network/devices/key-records.ts";
 
 const MINUTE_MS = 60_000;
 const STATUSES = { legacy: 502, nas: 401 };

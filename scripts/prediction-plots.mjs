@@ -4,9 +4,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { createPredictor } from "../dist/base/coordination/index.js";
 import { fittedStreams } from "../dist/bench/operations/arrival-fitted.js";
 import { composeMesh, readTrace, TRACES } from "../dist/bench/operations/arrival-traces.js";
-import { createPredictor } from "../dist/coordination/index.js";
 import { legend, Panel, sheet, text } from "./chart.mjs";
 
 const ROOT = fileURLToPath(new URL("../", import.meta.url));

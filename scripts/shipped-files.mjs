@@ -9,15 +9,15 @@ export const ENTRY_POINTS = [
   "adapters/isolated/isolated-host",
   "adapters/llm/llm-agent",
   "adapters/nats/nats-agent",
-  "ai/index",
-  "ai/react",
+  "features/ai/index",
+  "features/ai/react",
   "console/cli/main",
   "console/cli/simulate/what-if-process",
-  "coordination/index",
+  "base/coordination/index",
   "demo/trace-agent",
   "index",
-  "named/named-agent",
-  "named/stores/sqlite-thread",
+  "features/named/named-agent",
+  "features/named/stores/sqlite-thread",
   "runtime/modules/preflight-thread",
   "runtime/workers/worker",
   "runtime/workers/worker-entry",
@@ -27,7 +27,7 @@ export const ENTRY_POINTS = [
   "testing/index",
 ];
 
-/** The client's bundles, in `dist/client/`. */
+/** The client's bundles, in `dist/features/client/`. */
 const CLIENT_BUNDLES = ["connect", "index", "nats", "node", "react", "standalone"];
 
 /** The text of `dist/.npmignore`. It ignores every file, and then names the exceptions. */
@@ -41,9 +41,9 @@ export function npmIgnore() {
     "/console/grammar/families.txt",
     "/console/grammar/learned.json.gz",
     ...ENTRY_POINTS.flatMap((name) => [`/${name}.js`, `/${name}.js.map`]),
-    ...CLIENT_BUNDLES.map((name) => `/client/${name}.js`),
+    ...CLIENT_BUNDLES.map((name) => `/features/client/${name}.js`),
   ];
   // The client's bundler replaces ai/react.js, without a map.
-  const ignored = ["/ai/react.js.map", "/bench/", "/test/"];
+  const ignored = ["/features/ai/react.js.map", "/bench/", "/test/"];
   return ["*.*", ...shipped.map((pattern) => `!${pattern}`), ...ignored, ""].join("\n");
 }

@@ -7,12 +7,12 @@
 
 import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
-import { MeshError } from "../api/actor/errors.ts";
-import type { MeshOptions } from "../api/mesh/mesh-options.ts";
-import { readIfPresent, replaceFile, syncDirectory } from "../platform/files/atomic-write.ts";
-import { JOURNAL_LOCK, RESTORE_PART } from "../platform/files/data-paths.ts";
-import { trackImport } from "../platform/lazy-imports.ts";
-import { whileLocked } from "../platform/locks/directory-lock.ts";
+import { MeshError } from "../base/api/actor/errors.ts";
+import type { MeshOptions } from "../base/api/mesh/mesh-options.ts";
+import { readIfPresent, replaceFile, syncDirectory } from "../base/platform/files/atomic-write.ts";
+import { JOURNAL_LOCK, RESTORE_PART } from "../base/platform/files/data-paths.ts";
+import { trackImport } from "../base/platform/lazy-imports.ts";
+import { whileLocked } from "../base/platform/locks/directory-lock.ts";
 import { ExtentFile } from "./journal/journal-extent.ts";
 import { JOURNAL_DIRECTORY } from "./journal/journal-files.ts";
 import { segmentNumbers } from "./journal/journal-segments.ts";

@@ -1,11 +1,11 @@
 import type { ThreadContext } from "../actors/thread/context.ts";
-import { MeshError } from "../api/actor/errors.ts";
-import type { MeshStatus } from "../api/mesh/status-api.ts";
-import type { Incident } from "../api/services/incident-api.ts";
-import { isUnrestored, STOPPED } from "../coordination/registry/agent-state.ts";
-import { addressOf } from "../coordination/topology/address.ts";
-import { roleAt } from "../coordination/topology/tree.ts";
-import { type Pause, realPause } from "../platform/scheduler.ts";
+import { MeshError } from "../base/api/actor/errors.ts";
+import type { MeshStatus } from "../base/api/mesh/status-api.ts";
+import type { Incident } from "../base/api/services/incident-api.ts";
+import { isUnrestored, STOPPED } from "../base/coordination/registry/agent-state.ts";
+import { addressOf } from "../base/coordination/topology/address.ts";
+import { roleAt } from "../base/coordination/topology/tree.ts";
+import { type Pause, realPause } from "../base/platform/scheduler.ts";
 
 /** Timeout and polling interval for a worker's error report, ms. */
 const REPORT_MS = 2000;

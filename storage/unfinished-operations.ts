@@ -1,7 +1,8 @@
 import { operationIdOf } from "../actors/sending/shared-payloads.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
-import type { Cut, CutGather } from "../api/mesh/cut.ts";
-import type { Peers } from "../api/mesh/peers.ts";
+import type { Cut, CutGather } from "../base/api/mesh/cut.ts";
+import type { Peers } from "../base/api/mesh/peers.ts";
+import { wallOffsetMs } from "../base/platform/clock.ts";
 import type { Agenda } from "../operations/agenda/agenda.ts";
 import {
   type AgendaItem,
@@ -17,7 +18,6 @@ import type { OperationJournal } from "../operations/orchestrator/operation-jour
 import { dueMsOf, type UnfinishedOperation } from "../operations/orchestrator/operation-record.ts";
 import type { Orchestrator } from "../operations/orchestrator/orchestrator.ts";
 import type { StoredRoutes } from "../operations/orchestrator/stored-routes.ts";
-import { wallOffsetMs } from "../platform/clock.ts";
 import { carriedOperations } from "./freeze/carried-operations.ts";
 
 /** Dependencies of {@link UnfinishedOperations}. */

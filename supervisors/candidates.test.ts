@@ -1,13 +1,18 @@
 import { describe, expect, test } from "vitest";
 import { RoleTable, roleTableBytes, VACANT } from "../actors/thread/role-table.ts";
-import { ACTIVE, OFFLINE, QUARANTINED, STOPPED } from "../coordination/registry/agent-state.ts";
+import {
+  ACTIVE,
+  OFFLINE,
+  QUARANTINED,
+  STOPPED,
+} from "../base/coordination/registry/agent-state.ts";
 import {
   createRegistry,
   FLAG_DEGRADED,
   type Registry,
   registryBytes,
-} from "../coordination/registry/registry.ts";
-import { createTopology } from "../coordination/topology/topology.ts";
+} from "../base/coordination/registry/registry.ts";
+import { createTopology } from "../base/coordination/topology/topology.ts";
 import { backupThread, chooseAdopter, chooseLead } from "./candidates.ts";
 
 const topology = createTopology({ sectors: 2, clustersPerSector: 3, agentsPerCluster: 3 });

@@ -1,13 +1,17 @@
 /** Pure functions that choose a replacement for a failed lead or coordinator. */
 
 import { type RoleTable, VACANT } from "../actors/thread/role-table.ts";
-import { ACTIVE, isOver, NOT_STARTED } from "../coordination/registry/agent-state.ts";
-import { FLAG_DEGRADED, FLAG_SPIKING, type Registry } from "../coordination/registry/registry.ts";
+import { ACTIVE, isOver, NOT_STARTED } from "../base/coordination/registry/agent-state.ts";
+import {
+  FLAG_DEGRADED,
+  FLAG_SPIKING,
+  type Registry,
+} from "../base/coordination/registry/registry.ts";
 import {
   agentsOfCluster,
   clustersOfSector,
   type Topology,
-} from "../coordination/topology/topology.ts";
+} from "../base/coordination/topology/topology.ts";
 
 /**
  * Chooses a cluster's lead and returns its position. In order of importance, it prefers an active agent, one other than

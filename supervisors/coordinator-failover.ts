@@ -1,8 +1,8 @@
 import type { Outbox } from "../actors/sending/outbox.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import type { MeshPlan } from "../actors/thread/memory.ts";
-import { foldCluster, foldSector } from "../coordination/registry/aggregate.ts";
-import { clustersOfSector } from "../coordination/topology/topology.ts";
+import { foldCluster, foldSector } from "../base/coordination/registry/aggregate.ts";
+import { clustersOfSector } from "../base/coordination/topology/topology.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_STATE, ThreadState } from "../mailbox/layout.ts";
 import { backupThread } from "./candidates.ts";

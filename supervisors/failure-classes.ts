@@ -1,6 +1,6 @@
 /** The classes of failure that the mesh detects and recovers from. */
 
-import type { FailureClass, FailureClassEntry } from "../api/services/failure-api.ts";
+import type { FailureClass, FailureClassEntry } from "../base/api/services/failure-api.ts";
 
 export const FAILURE_CLASSES: readonly FailureClassEntry[] = Object.freeze([
   {

@@ -1,5 +1,5 @@
-import { setNewest } from "../coordination/primitives/bounded-map.ts";
-import { backOffMs } from "../platform/back-off.ts";
+import { setNewest } from "../base/coordination/primitives/bounded-map.ts";
+import { backOffMs } from "../base/platform/back-off.ts";
 import { failureClass } from "./failure-classes.ts";
 
 /** Most agents tracked at once. Beyond this, the least recently updated is dropped. */

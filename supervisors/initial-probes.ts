@@ -1,6 +1,6 @@
 import type { Probes } from "../actors/hooks.ts";
 import type { TimerTarget } from "../actors/thread/timer-wheel.ts";
-import { MODES } from "../coordination/safeguards/operating-mode.ts";
+import { MODES } from "../base/coordination/safeguards/operating-mode.ts";
 import type { HeartbeatsParts } from "./heartbeats.ts";
 import type { ProbeRetries } from "./probe-retries.ts";
 

@@ -1,7 +1,7 @@
 import { addressIn } from "../actors/thread/addresses.ts";
 import type { ThreadView } from "../actors/thread/memory.ts";
-import type { BacklogStatus } from "../api/services/backlog-api.ts";
-import { rowsInUse } from "../coordination/registry/registry.ts";
+import type { BacklogStatus } from "../base/api/services/backlog-api.ts";
+import { rowsInUse } from "../base/coordination/registry/registry.ts";
 
 /** A mailbox is compared with itself after this long, ms. */
 const WINDOW_MS = 10_000;

@@ -2,10 +2,19 @@ import { type ControlSender, REQUEST_MS } from "../actors/messaging/control-send
 import { addressIn } from "../actors/thread/addresses.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import { VACANT } from "../actors/thread/role-table.ts";
-import { MeshError, UnknownActorError } from "../api/actor/errors.ts";
-import type { CoordinatorReport, LeadReport, Roles } from "../api/services/roles-api.ts";
-import { clusterAddress, indexOfAddress, sectorAddress } from "../coordination/topology/address.ts";
-import { clusterOf, coordinatorOf, leadOf, sectorOf } from "../coordination/topology/topology.ts";
+import { MeshError, UnknownActorError } from "../base/api/actor/errors.ts";
+import type { CoordinatorReport, LeadReport, Roles } from "../base/api/services/roles-api.ts";
+import {
+  clusterAddress,
+  indexOfAddress,
+  sectorAddress,
+} from "../base/coordination/topology/address.ts";
+import {
+  clusterOf,
+  coordinatorOf,
+  leadOf,
+  sectorOf,
+} from "../base/coordination/topology/topology.ts";
 import { adoptedBy } from "./candidates.ts";
 import { backupOf } from "./coordinator-failover.ts";
 

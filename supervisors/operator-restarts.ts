@@ -1,9 +1,9 @@
 import type { Hooks } from "../actors/hooks.ts";
 import type { ContextIntegrity } from "../actors/lifecycle/context-integrity.ts";
 import type { RestartRequest } from "../actors/thread/control-requests.ts";
-import { getOrCreate } from "../coordination/primitives/bounded-map.ts";
-import { VACANT_SLOT } from "../coordination/registry/agent-state.ts";
-import { isNamedRow } from "../coordination/topology/topology.ts";
+import { getOrCreate } from "../base/coordination/primitives/bounded-map.ts";
+import { VACANT_SLOT } from "../base/coordination/registry/agent-state.ts";
+import { isNamedRow } from "../base/coordination/topology/topology.ts";
 import type { Roles } from "./roles.ts";
 import type { SupervisionTree, SupervisionTreeParts } from "./supervision-tree.ts";
 

@@ -1,21 +1,21 @@
 /** The supervision policies of the parts of the tree. */
 
 import type { MeshPlan } from "../actors/thread/memory.ts";
-import { knownOptions, type TableOf } from "../api/actor/known-options.ts";
+import { knownOptions, type TableOf } from "../base/api/actor/known-options.ts";
 import type {
   RegionSupervisionOptions,
   SupervisionOptions,
   SupervisionPolicy,
-} from "../api/mesh/supervision.ts";
-import type { Tree } from "../api/mesh/tree.ts";
-import { ArgumentError } from "../coordination/primitives/check.ts";
+} from "../base/api/mesh/supervision.ts";
+import type { Tree } from "../base/api/mesh/tree.ts";
+import { ArgumentError } from "../base/coordination/primitives/check.ts";
 import {
   addressOf,
   indexOfAddress,
   numericAddressOf,
   sectorAddress,
   withoutTreeName,
-} from "../coordination/topology/address.ts";
+} from "../base/coordination/topology/address.ts";
 import {
   clusterOf,
   kindOf,
@@ -23,8 +23,8 @@ import {
   type NodeKind,
   sectorOf,
   type Topology,
-} from "../coordination/topology/topology.ts";
-import { isLiveCluster } from "../coordination/topology/tree.ts";
+} from "../base/coordination/topology/topology.ts";
+import { isLiveCluster } from "../base/coordination/topology/tree.ts";
 import { completeSupervision, RESTART_TYPES } from "./restart.ts";
 
 /** The options of supervision that the mesh and its regions share. */

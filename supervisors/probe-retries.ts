@@ -2,7 +2,7 @@ import type { AgentCell } from "../actors/cell/cell.ts";
 import { CRASHED_AFTER_MS } from "../actors/messaging/silent-agents.ts";
 import { longestStallMs } from "../actors/thread/stalls.ts";
 import type { TimerTarget } from "../actors/thread/timer-wheel.ts";
-import { MODES } from "../coordination/safeguards/operating-mode.ts";
+import { MODES } from "../base/coordination/safeguards/operating-mode.ts";
 import { failureClass } from "./failure-classes.ts";
 import { retryWaitMs } from "./failure-detector.ts";
 import type { HeartbeatsParts } from "./heartbeats.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { SupervisionOptions } from "../api/mesh/supervision.ts";
+import type { SupervisionOptions } from "../base/api/mesh/supervision.ts";
 import {
   backoffMs,
   completeSupervision,

@@ -5,7 +5,7 @@
  * Unlike in OTP, intensity is counted per child. A supervisor here has thirty unrelated children, and one in a crash
  * loop must not take down its twenty-nine siblings.
  */
-import type { Random } from "../api/actor/ports.ts";
+import type { Random } from "../base/api/actor/ports.ts";
 import type {
   Backoff,
   ExceededAction,
@@ -13,9 +13,9 @@ import type {
   RestartType,
   Supervision,
   SupervisionOptions,
-} from "../api/mesh/supervision.ts";
-import { ArgumentError } from "../coordination/primitives/check.ts";
-import { backOffMs } from "../platform/back-off.ts";
+} from "../base/api/mesh/supervision.ts";
+import { ArgumentError } from "../base/coordination/primitives/check.ts";
+import { backOffMs } from "../base/platform/back-off.ts";
 
 /** How a child ended: it finished, it was told to stop, or it failed (threw, was killed, lost its thread). */
 export type ExitReason = "normal" | "shutdown" | "failed";

@@ -2,15 +2,15 @@ import type { RoleHooks } from "../actors/hooks.ts";
 import type { ActorLifecycle } from "../actors/lifecycle/actor-lifecycle.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import { VACANT } from "../actors/thread/role-table.ts";
-import { OFFLINE } from "../coordination/registry/agent-state.ts";
-import { addressOf, clusterAddress } from "../coordination/topology/address.ts";
+import { OFFLINE } from "../base/coordination/registry/agent-state.ts";
+import { addressOf, clusterAddress } from "../base/coordination/topology/address.ts";
 import {
   agentsOfCluster,
   clusterOf,
   clustersOfSector,
   coordinatorOf,
   leadOf,
-} from "../coordination/topology/topology.ts";
+} from "../base/coordination/topology/topology.ts";
 import { adoptedBy, chooseAdopter, chooseLead, mayLead } from "./candidates.ts";
 import type { SupervisionTree } from "./supervision-tree.ts";
 

@@ -3,11 +3,11 @@ import { takesCalls } from "../actors/sending/call-targets.ts";
 import { addressIn, waitChainOf } from "../actors/thread/addresses.ts";
 import type { InspectReply } from "../actors/thread/control-requests.ts";
 import type { ThreadView } from "../actors/thread/memory.ts";
-import type { BacklogStatus, StalledAgent } from "../api/services/backlog-api.ts";
-import { ACTIVE, DEGRADED, operationalState } from "../coordination/registry/agent-state.ts";
-import { PRESENT } from "../coordination/registry/presence.ts";
-import { rowsInUse } from "../coordination/registry/registry.ts";
-import { isNamedRow, namedRowsOf } from "../coordination/topology/topology.ts";
+import type { BacklogStatus, StalledAgent } from "../base/api/services/backlog-api.ts";
+import { ACTIVE, DEGRADED, operationalState } from "../base/coordination/registry/agent-state.ts";
+import { PRESENT } from "../base/coordination/registry/presence.ts";
+import { rowsInUse } from "../base/coordination/registry/registry.ts";
+import { isNamedRow, namedRowsOf } from "../base/coordination/topology/topology.ts";
 import { LagMonitor } from "./lag-monitor.ts";
 
 /** An agent is stalled when messages wait and none has finished for this long, ms. */

@@ -9,20 +9,25 @@ import type { PayloadReader } from "../actors/messaging/payload-reader.ts";
 import type { Outbox } from "../actors/sending/outbox.ts";
 import { addressIn } from "../actors/thread/addresses.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
-import { describeError, type ErrorDetails, summaryOf } from "../api/actor/error-details.ts";
-import type { SupervisionPolicy } from "../api/mesh/supervision.ts";
-import type { FailureClass } from "../api/services/failure-api.ts";
-import { BY_OPERATOR, type Incident } from "../api/services/incident-api.ts";
-import { getOrCreate } from "../coordination/primitives/bounded-map.ts";
-import { defined } from "../coordination/primitives/values.ts";
-import { isOver, OFFLINE, STARTING, VACANT_SLOT } from "../coordination/registry/agent-state.ts";
+import { describeError, type ErrorDetails, summaryOf } from "../base/api/actor/error-details.ts";
+import type { SupervisionPolicy } from "../base/api/mesh/supervision.ts";
+import type { FailureClass } from "../base/api/services/failure-api.ts";
+import { BY_OPERATOR, type Incident } from "../base/api/services/incident-api.ts";
+import { getOrCreate } from "../base/coordination/primitives/bounded-map.ts";
+import { defined } from "../base/coordination/primitives/values.ts";
+import {
+  isOver,
+  OFFLINE,
+  STARTING,
+  VACANT_SLOT,
+} from "../base/coordination/registry/agent-state.ts";
 import {
   agentsOfCluster,
   clusterOf,
   coordinatorOf,
   isNamedRow,
   leadOf,
-} from "../coordination/topology/topology.ts";
+} from "../base/coordination/topology/topology.ts";
 import { FailureDetector } from "./failure-detector.ts";
 import { policyOf } from "./policies.ts";
 import { type ExitReason, wantsRestart } from "./restart.ts";

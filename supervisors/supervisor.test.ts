@@ -1,6 +1,10 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { RestartStrategy, RestartType, SupervisionOptions } from "../api/mesh/supervision.ts";
+import type {
+  RestartStrategy,
+  RestartType,
+  SupervisionOptions,
+} from "../base/api/mesh/supervision.ts";
 import { completeSupervision, type ExitReason } from "./restart.ts";
 import { Supervisor } from "./supervisor.ts";
 

@@ -3,8 +3,8 @@
  * children to stop and start, in what order and when. Children start in list order (left to right) and stop in reverse,
  * because later ones may depend on earlier ones.
  */
-import type { Random } from "../api/actor/ports.ts";
-import type { RestartType, Supervision } from "../api/mesh/supervision.ts";
+import type { Random } from "../base/api/actor/ports.ts";
+import type { RestartType, Supervision } from "../base/api/mesh/supervision.ts";
 import { backoffMs, type ExitReason, restartGroup, wantsRestart } from "./restart.ts";
 
 /** What a supervisor decides when a child has ended. */

@@ -1,7 +1,9 @@
 import { noteDebuggerPause } from "../actors/thread/debugger-pauses.ts";
 import type { MeshPlan } from "../actors/thread/memory.ts";
 import { StallLog } from "../actors/thread/stalls.ts";
-import type { Clock } from "../api/actor/ports.ts";
+import type { Clock } from "../base/api/actor/ports.ts";
+import { startTicker } from "../base/platform/ticker.ts";
+import type { DebuggerPort } from "../base/platform/worker-stack.ts";
 import { ringDoorbell } from "../mailbox/doorbell.ts";
 import { controlDoublesOf, controlOf } from "../mailbox/lanes.ts";
 import {
@@ -17,8 +19,6 @@ import {
   CONTROL_TURNS,
   ThreadState,
 } from "../mailbox/layout.ts";
-import { startTicker } from "../platform/ticker.ts";
-import type { DebuggerPort } from "../platform/worker-stack.ts";
 
 /** A thread that makes no progress. */
 export interface Hang {

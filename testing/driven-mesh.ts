@@ -1,8 +1,8 @@
 /** The object that a test holds. It forwards to the current process, and tells the driver of each call. */
 
-import type { GatherResult } from "../api/mesh/operation-api.ts";
-import { isHandle as isAgentHandle } from "../api/named/handle-display.ts";
-import { isThenable } from "../platform/promises.ts";
+import type { GatherResult } from "../base/api/mesh/operation-api.ts";
+import { isHandle as isAgentHandle } from "../base/api/named/handle-display.ts";
+import { isThenable } from "../base/platform/promises.ts";
 import type { OpenCalls } from "./open-calls.ts";
 
 /** Members that are data, not services with methods. */

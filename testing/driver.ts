@@ -1,6 +1,6 @@
-import { systemClock } from "../platform/clock.ts";
-import { pendingImports } from "../platform/lazy-imports.ts";
-import { microtasksDone, turnOfEventLoop } from "../platform/scheduler.ts";
+import { systemClock } from "../base/platform/clock.ts";
+import { pendingImports } from "../base/platform/lazy-imports.ts";
+import { microtasksDone, turnOfEventLoop } from "../base/platform/scheduler.ts";
 import type { OpenCalls } from "./open-calls.ts";
 import type { VirtualTime } from "./simulator/virtual-time.ts";
 import type { VirtualProcess } from "./virtual-process.ts";

@@ -1,6 +1,6 @@
 /** `mesh-30k/testing`: runs agents on the real runtime, on the calling thread and in virtual time. */
-import type { WithTree, WithTreeOptions } from "../api/mesh/tree-access.ts";
-import { checkNodeVersion } from "../platform/node-version.ts";
+import type { WithTree, WithTreeOptions } from "../base/api/mesh/tree-access.ts";
+import { checkNodeVersion } from "../base/platform/node-version.ts";
 import type {
   AgentDefinition,
   AgentTestMesh,

@@ -1,7 +1,7 @@
-import type { Log } from "../api/actor/ports.ts";
-import type { LogEntry } from "../api/services/log-api.ts";
-import { createLog, type LogOptions } from "../platform/logging/log.ts";
-import { RecentLog, recentLogMemory } from "../platform/logging/recent-log.ts";
+import type { Log } from "../base/api/actor/ports.ts";
+import type { LogEntry } from "../base/api/services/log-api.ts";
+import { createLog, type LogOptions } from "../base/platform/logging/log.ts";
+import { RecentLog, recentLogMemory } from "../base/platform/logging/recent-log.ts";
 
 const LEVELS = ["debug", "info", "warn", "error", "silent"] as const;
 

@@ -1,9 +1,9 @@
 import { inspect } from "node:util";
 import { isAsyncFunction } from "node:util/types";
 import { isPending } from "../actors/events/event-listener.ts";
-import { isRefusal } from "../api/actor/refusal.ts";
-import type { EmittedEvent } from "../api/mesh/mesh-events.ts";
-import type { EmitListener } from "../api/mesh/mesh-listeners.ts";
+import { isRefusal } from "../base/api/actor/refusal.ts";
+import type { EmittedEvent } from "../base/api/mesh/mesh-events.ts";
+import type { EmitListener } from "../base/api/mesh/mesh-listeners.ts";
 
 /**
  * Makes the errors of a test's listeners fail the test, although the mesh only retries them. A failed assertion always does. Any

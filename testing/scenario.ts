@@ -1,5 +1,5 @@
-import { describeError, formatError } from "../api/actor/error-details.ts";
-import { MeshError } from "../api/actor/errors.ts";
+import { describeError, formatError } from "../base/api/actor/error-details.ts";
+import { MeshError } from "../base/api/actor/errors.ts";
 import { readTestOptions } from "./options.ts";
 import type { Violation } from "./simulator/oracle.ts";
 import { SeededRandom } from "./simulator/random.ts";

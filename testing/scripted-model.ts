@@ -1,10 +1,14 @@
 /** A language model for `testMesh` that answers from a script. Retries, budgets and the back-off are the real ones. */
 
-import { InvalidOptionError, MeshError } from "../api/actor/errors.ts";
-import type { LlmAgentOptions, LlmChatMessage } from "../api/mesh/llm-api.ts";
-import { EndpointError } from "../llm/endpoint-error.ts";
-import { CallerError, type ChatExchange, type ChatTransport } from "../llm/openai-transport.ts";
-import { untilAborted } from "../platform/until-aborted.ts";
+import { InvalidOptionError, MeshError } from "../base/api/actor/errors.ts";
+import type { LlmAgentOptions, LlmChatMessage } from "../base/api/mesh/llm-api.ts";
+import { untilAborted } from "../base/platform/until-aborted.ts";
+import { EndpointError } from "../features/llm/endpoint-error.ts";
+import {
+  CallerError,
+  type ChatExchange,
+  type ChatTransport,
+} from "../features/llm/openai-transport.ts";
 
 /** A chat request as an endpoint would get it. */
 export interface ScriptedRequest {

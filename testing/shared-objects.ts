@@ -1,4 +1,4 @@
-import type { StateInspector } from "../named/turns/action-outcomes.ts";
+import type { StateInspector } from "../features/named/turns/action-outcomes.ts";
 
 /**
  * Makes the check that finds an object in the states of two agents, such as a module's constant. It reports each place

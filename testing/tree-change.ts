@@ -1,7 +1,7 @@
-import type { Cut } from "../api/mesh/cut.ts";
-import { createTopology } from "../coordination/topology/topology.ts";
-import { roleAt } from "../coordination/topology/tree.ts";
-import { hasSameNames, needsMove } from "../coordination/topology/tree-move.ts";
+import type { Cut } from "../base/api/mesh/cut.ts";
+import { createTopology } from "../base/coordination/topology/topology.ts";
+import { roleAt } from "../base/coordination/topology/tree.ts";
+import { hasSameNames, needsMove } from "../base/coordination/topology/tree-move.ts";
 import { withRefs } from "../runtime/config/named-topology.ts";
 import { readOptions } from "../runtime/config/options.ts";
 import { moveSnapshot, snapshotToMove } from "../runtime/start/move-snapshot.ts";

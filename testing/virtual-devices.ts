@@ -1,8 +1,8 @@
-import type { RemoteKind } from "../api/named/devices.ts";
-import { NamedClient } from "../named/client.ts";
-import type { EnrolmentSource } from "../named/groups/kind-selections.ts";
-import type { JoinEndpoint } from "../network/devices/endpoint.ts";
-import { LocalDevices } from "../network/devices/hub/hub.ts";
+import type { RemoteKind } from "../base/api/named/devices.ts";
+import { NamedClient } from "../features/named/client.ts";
+import type { EnrolmentSource } from "../features/named/groups/kind-selections.ts";
+import type { JoinEndpoint } from "../features/network/devices/endpoint.ts";
+import { LocalDevices } from "../features/network/devices/hub/hub.ts";
 import { DeviceDirectory } from "../runtime/named/device-directory.ts";
 import { watchAborts } from "../runtime/named/named-devices.ts";
 import type { Machine } from "./virtual-process.ts";

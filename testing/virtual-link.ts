@@ -1,5 +1,5 @@
-import type { Channel, ChannelEvents, Transport } from "../client/transport.ts";
-import type { Scheduler } from "../platform/scheduler.ts";
+import type { Scheduler } from "../base/platform/scheduler.ts";
+import type { Channel, ChannelEvents, Transport } from "../features/client/transport.ts";
 
 /** The mesh's end of a connection. */
 export interface ServerEnd {

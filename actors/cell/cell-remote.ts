@@ -1,11 +1,11 @@
-import type { Clock } from "../../api/actor/ports.ts";
-import type { Presence, RemoteSystem } from "../../api/actor/remote-system.ts";
+import type { Clock } from "../../base/api/actor/ports.ts";
+import type { Presence, RemoteSystem } from "../../base/api/actor/remote-system.ts";
 import {
   ABSENT,
   PRESENT,
   type PresenceCode,
   UNCONFIRMED,
-} from "../../coordination/registry/presence.ts";
+} from "../../base/coordination/registry/presence.ts";
 import type { HiddenClasses } from "../thread/hidden-classes.ts";
 import type { RemoteSystems } from "../thread/remote-systems.ts";
 

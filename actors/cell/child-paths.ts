@@ -1,10 +1,10 @@
 /** Finds a child by its path: the address of the fixed agent that it descends from, and its name, as in `office/reader/s1`. */
 
-import { UnknownActorError } from "../../api/actor/errors.ts";
-import { OFFLINE, QUARANTINED, STARTING } from "../../coordination/registry/agent-state.ts";
-import type { Registry } from "../../coordination/registry/registry.ts";
-import { indexOfAddress } from "../../coordination/topology/address.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
+import { UnknownActorError } from "../../base/api/actor/errors.ts";
+import { OFFLINE, QUARANTINED, STARTING } from "../../base/coordination/registry/agent-state.ts";
+import type { Registry } from "../../base/coordination/registry/registry.ts";
+import { indexOfAddress } from "../../base/coordination/topology/address.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
 import { addressIn } from "../thread/addresses.ts";
 import { childRows } from "../thread/census.ts";
 import type { ThreadView } from "../thread/memory.ts";

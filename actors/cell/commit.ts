@@ -1,5 +1,5 @@
-import type { TellOptions } from "../../api/actor/context.ts";
-import type { Conflict, ConflictDetail } from "../../api/actor/result.ts";
+import type { TellOptions } from "../../base/api/actor/context.ts";
+import type { Conflict, ConflictDetail } from "../../base/api/actor/result.ts";
 
 /** The options of a durable call that may take the fast path, which knows them by identity. */
 export const DURABLE_CALL: TellOptions = { durable: true };

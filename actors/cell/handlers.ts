@@ -1,4 +1,4 @@
-import type { Behavior } from "../../api/actor/behavior.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
 
 /**
  * What the turns of a behavior read of it. Each behavior has a shape of its own, so V8 would discard the compiled turns when they

@@ -1,7 +1,7 @@
 /** Finds out when a rollback or a reload has lost what a continuation of `later` changed in the state. */
 import { isDeepStrictEqual } from "node:util";
-import { MeshError } from "../../api/actor/errors.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { AgentCell } from "./cell.ts";
 import type { OpenLater } from "./open-laters.ts";

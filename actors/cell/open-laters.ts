@@ -2,8 +2,8 @@
  * The promises of `later` that have not settled. They exist only in their worker's heap, so a stop waits for them, and
  * their loss is logged. Their numbers are in shared memory, where main and the thread's successor read them.
  */
-import { deadlineError, type MeshError } from "../../api/actor/errors.ts";
-import type { SuspendedWait } from "../../coordination/deadlocks/wait-edges.ts";
+import { deadlineError, type MeshError } from "../../base/api/actor/errors.ts";
+import type { SuspendedWait } from "../../base/coordination/deadlocks/wait-edges.ts";
 import { CONTROL_OPEN_LATERS } from "../../mailbox/layout.ts";
 import type { OriginId } from "../../mailbox/origin-id.ts";
 import type { ThreadContext } from "../thread/context.ts";

@@ -1,11 +1,15 @@
 /** Turns refs and addresses into registry rows. */
 
-import { UnknownActorError } from "../../api/actor/errors.ts";
-import { checkType } from "../../api/actor/known-options.ts";
-import { refOf, withoutTag } from "../../coordination/registry/child-ref.ts";
-import { expectedAgent, indexOfAddress } from "../../coordination/topology/address.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
-import { fromUserRef, isHandle, translatesRefs } from "../../coordination/topology/tree-refs.ts";
+import { UnknownActorError } from "../../base/api/actor/errors.ts";
+import { checkType } from "../../base/api/actor/known-options.ts";
+import { refOf, withoutTag } from "../../base/coordination/registry/child-ref.ts";
+import { expectedAgent, indexOfAddress } from "../../base/coordination/topology/address.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
+import {
+  fromUserRef,
+  isHandle,
+  translatesRefs,
+} from "../../base/coordination/topology/tree-refs.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { rowOfChildPath } from "./child-paths.ts";
 

@@ -1,6 +1,6 @@
-import type { Behavior } from "../../api/actor/behavior.ts";
-import type { ActorContext } from "../../api/actor/context.ts";
-import { MeshError } from "../../api/actor/errors.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import type { ActorContext } from "../../base/api/actor/context.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
 
 /**
  * The state that a behavior makes of a snapshot. Throws what `restore` throws, and MESH_INVALID_BEHAVIOR if it returns

@@ -1,6 +1,6 @@
-import type { Behavior } from "../../api/actor/behavior.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
-import { roleAt } from "../../coordination/topology/tree.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
+import { roleAt } from "../../base/coordination/topology/tree.ts";
 
 /**
  * Stands for the behavior of a tree's module, whose exports are its roles. It is one module, so that it is configured once

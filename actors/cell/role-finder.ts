@@ -1,15 +1,15 @@
-import type { Behavior } from "../../api/actor/behavior.ts";
-import { InvalidOptionError, UnknownActorError } from "../../api/actor/errors.ts";
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
-import { listAgents } from "../../coordination/topology/address.ts";
-import { clusterOf, type Topology } from "../../coordination/topology/topology.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import { InvalidOptionError, UnknownActorError } from "../../base/api/actor/errors.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
+import { listAgents } from "../../base/coordination/topology/address.ts";
+import { clusterOf, type Topology } from "../../base/coordination/topology/topology.ts";
 import {
   hasAgentAt,
   type PlacedTree,
   roleNamesOf,
   rowsOfPart,
   rowsOfRoleIn,
-} from "../../coordination/topology/tree.ts";
+} from "../../base/coordination/topology/tree.ts";
 import { RoleBehaviors } from "./role-behaviors.ts";
 
 /** Finds the agents of a tree by their role, for `ctx.find`, `ctx.findAll` and `ctx.delegate`. */

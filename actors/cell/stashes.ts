@@ -1,6 +1,6 @@
 /** Stashed messages: still owned by their agents, but out of the mailbox. */
 
-import { MeshError } from "../../api/actor/errors.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";

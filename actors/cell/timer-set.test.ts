@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { seededRandom } from "../../platform/clock.ts";
+import { seededRandom } from "../../base/platform/clock.ts";
 import { MessageTimer, type TimerOwner } from "./message-timer.ts";
 import { addTimer, findTimer, removeTimer, type TimerSet, timersOf } from "./timer-set.ts";
 

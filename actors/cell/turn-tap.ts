@@ -1,7 +1,7 @@
-import type { Later } from "../../api/actor/later.ts";
-import type { Receipt } from "../../api/actor/receipt.ts";
-import type { Answer } from "../../api/actor/result.ts";
-import type { TappedSend } from "../../api/services/tap-api.ts";
+import type { Later } from "../../base/api/actor/later.ts";
+import type { Receipt } from "../../base/api/actor/receipt.ts";
+import type { Answer } from "../../base/api/actor/result.ts";
+import type { TappedSend } from "../../base/api/services/tap-api.ts";
 
 /** What the turns of a tapped cell report. No method throws, so that a tap cannot fail a turn. */
 export interface TurnTap<Cell> {

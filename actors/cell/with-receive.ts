@@ -1,5 +1,5 @@
-import type { Behavior } from "../../api/actor/behavior.ts";
-import { memberNames } from "../../api/actor/behavior-check.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import { memberNames } from "../../base/api/actor/behavior-check.ts";
 
 /** A behavior with another `receive`, for `ctx.become`. It keeps the hooks that an instance has from its class. */
 export function withReceive(behavior: Behavior, receive: Behavior["receive"]): Behavior {

@@ -1,7 +1,7 @@
-import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
-import { isVacantPlace } from "../../coordination/registry/place-departures.ts";
-import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
+import type { EmittedEvent } from "../../base/api/mesh/mesh-events.ts";
+import { isVacantPlace } from "../../base/coordination/registry/place-departures.ts";
+import { addressOf, indexOfAddress } from "../../base/coordination/topology/address.ts";
+import { isNamedRow } from "../../base/coordination/topology/topology.ts";
 import { NOBODY } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { CONTROL_EVENT_FILL_F64, CONTROL_LISTENERS_F64 } from "../../mailbox/layout.ts";

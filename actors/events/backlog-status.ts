@@ -1,4 +1,4 @@
-import type { EventBacklog } from "../../api/services/backlog-api.ts";
+import type { EventBacklog } from "../../base/api/services/backlog-api.ts";
 import type { AgentQueue } from "./agent-queue.ts";
 import type { ListenerLine } from "./listener-line.ts";
 

@@ -1,4 +1,4 @@
-import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
+import type { EmittedEvent } from "../../base/api/mesh/mesh-events.ts";
 import { FrameFlag, NOBODY } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";

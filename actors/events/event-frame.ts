@@ -3,7 +3,7 @@
  * origin in the journal, or 0 if the journal lacks it, `release` is its agent's sector plus one, and `deadlineMs` is the number
  * of listeners that the app had when it was emitted.
  */
-import type { CutEvent } from "../../api/mesh/cut.ts";
+import type { CutEvent } from "../../base/api/mesh/cut.ts";
 import { embargoUntil, endOfEmbargo, MAX_AHEAD_MS, NO_EMBARGO } from "../../mailbox/embargo.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind, NOBODY } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";

@@ -1,9 +1,9 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import { ACCEPTED, DROPPED, REJECTED } from "../../api/actor/receipt.ts";
-import { isRefusal } from "../../api/actor/refusal.ts";
-import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
-import type { EmitListener } from "../../api/mesh/mesh-listeners.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
+import { ACCEPTED, DROPPED, REJECTED } from "../../base/api/actor/receipt.ts";
+import { isRefusal } from "../../base/api/actor/refusal.ts";
+import type { EmittedEvent } from "../../base/api/mesh/mesh-events.ts";
+import type { EmitListener } from "../../base/api/mesh/mesh-listeners.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import { RetryPacer } from "./retry-pacer.ts";
 
 /** A call of a listener that has thrown, or has returned a promise or a refusal. */

@@ -1,12 +1,12 @@
-import { thrownMessage } from "../../api/actor/error-details.ts";
-import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
-import type { EmitListener } from "../../api/mesh/mesh-listeners.ts";
-import type { EventBacklog } from "../../api/services/backlog-api.ts";
+import { thrownMessage } from "../../base/api/actor/error-details.ts";
+import type { EmittedEvent } from "../../base/api/mesh/mesh-events.ts";
+import type { EmitListener } from "../../base/api/mesh/mesh-listeners.ts";
+import type { EventBacklog } from "../../base/api/services/backlog-api.ts";
+import { OwnedTimers } from "../../base/platform/owned-timers.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import { FrameFlag } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import { OwnedTimers } from "../../platform/owned-timers.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { AgentQueue } from "./agent-queue.ts";

@@ -1,7 +1,7 @@
-import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
+import type { EmittedEvent } from "../../base/api/mesh/mesh-events.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { AgentQueue } from "./agent-queue.ts";
 import type { AgentQueues } from "./agent-queues.ts";

@@ -1,5 +1,5 @@
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import { Fifo } from "../../mailbox/fifo.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 import type { ListenerLine } from "./listener-line.ts";
 
 /** Waiting events that are passed before the event loop gets a turn. A long backlog must not block the main thread. */

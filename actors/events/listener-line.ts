@@ -1,8 +1,8 @@
-import { thrownMessage } from "../../api/actor/error-details.ts";
-import { isRefusal } from "../../api/actor/refusal.ts";
-import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
-import { backOffMs } from "../../platform/back-off.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
+import { thrownMessage } from "../../base/api/actor/error-details.ts";
+import { isRefusal } from "../../base/api/actor/refusal.ts";
+import type { EmittedEvent } from "../../base/api/mesh/mesh-events.ts";
+import { backOffMs } from "../../base/platform/back-off.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import type { AgentQueue } from "./agent-queue.ts";
 import type { EventListener, ListenerCall } from "./event-listener.ts";
 import type { Retryable } from "./retry-pacer.ts";

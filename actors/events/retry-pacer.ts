@@ -1,4 +1,4 @@
-import type { Scheduler } from "../../platform/scheduler.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 
 /** A listener gets this many retries in each period: 100 a second. */
 const RETRIES_A_PERIOD = 10;

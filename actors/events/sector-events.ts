@@ -1,6 +1,6 @@
-import type { CutEvent } from "../../api/mesh/cut.ts";
-import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import type { CutEvent } from "../../base/api/mesh/cut.ts";
+import type { EmittedEvent } from "../../base/api/mesh/mesh-events.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { PayloadCodec } from "../../mailbox/values/payload.ts";

@@ -1,5 +1,5 @@
-import type { CutDeadLetter } from "../../api/mesh/cut.ts";
-import type { Call } from "../../api/named/call.ts";
+import type { CutDeadLetter } from "../../base/api/mesh/cut.ts";
+import type { Call } from "../../base/api/named/call.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { stubOf } from "./call-stub.ts";
 import type { FailedCall, FailedCalls } from "./failed-calls.ts";

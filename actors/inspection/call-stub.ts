@@ -3,8 +3,8 @@
  * names the call as a call names its large arguments, so that backups, takeovers and `destroy` treat both alike.
  */
 
-import type { Call } from "../../api/named/call.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+import type { Call } from "../../base/api/named/call.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import { HEADER_VERB } from "../thread/names.ts";
 
 /** The fields of a call's or a stub's header that a dead letter shows or needs. */

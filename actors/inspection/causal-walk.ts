@@ -1,4 +1,4 @@
-import { addressOf } from "../../coordination/topology/address.ts";
+import { addressOf } from "../../base/coordination/topology/address.ts";
 import type { TracedMessage } from "../../mailbox/message-trace.ts";
 import type { ThreadView } from "../thread/memory.ts";
 import { findMessage, isOutside } from "../thread/message-id.ts";

@@ -1,7 +1,7 @@
 /** Converts the times in traces, which are of the mesh clock, to dates. */
-import type { Clock } from "../../api/actor/ports.ts";
-import type { AgentPath, Hop, OperationTrace, Trace } from "../../api/services/trace-api.ts";
-import { withDates } from "../../platform/dates.ts";
+import type { Clock } from "../../base/api/actor/ports.ts";
+import type { AgentPath, Hop, OperationTrace, Trace } from "../../base/api/services/trace-api.ts";
+import { withDates } from "../../base/platform/dates.ts";
 
 const CLUSTER_TIMES = ["sentMs", "foldedMs", "actedMs"] as const;
 const SECTOR_TIMES = [...CLUSTER_TIMES, "takenMs", "plannedMs", "reportedMs", "arrivedMs"] as const;

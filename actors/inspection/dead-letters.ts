@@ -1,19 +1,19 @@
-import type { CutDeadLetter, CutMessage } from "../../api/mesh/cut.ts";
+import type { CutDeadLetter, CutMessage } from "../../base/api/mesh/cut.ts";
 import type {
   DeadLetter,
   DeadLetterReason,
   DeadLetters,
   DiscardFilter,
-} from "../../api/mesh/dead-letter-api.ts";
-import { DEAD_LETTER_REASONS, isExpendable } from "../../api/mesh/dead-letter-reasons.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { refWithTag } from "../../coordination/registry/child-ref.ts";
-import { isInTreePart, withTreeName } from "../../coordination/topology/address.ts";
-import { namesOfMember } from "../../coordination/topology/live-names.ts";
+} from "../../base/api/mesh/dead-letter-api.ts";
+import { DEAD_LETTER_REASONS, isExpendable } from "../../base/api/mesh/dead-letter-reasons.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { refWithTag } from "../../base/coordination/registry/child-ref.ts";
+import { isInTreePart, withTreeName } from "../../base/coordination/topology/address.ts";
+import { namesOfMember } from "../../base/coordination/topology/live-names.ts";
+import { mostAffected } from "../../base/platform/logging/repeat-limit.ts";
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
-import { mostAffected } from "../../platform/logging/repeat-limit.ts";
 import { ownerStampAt } from "../messaging/owner-stamp.ts";
 import {
   ABANDONED_LETTER,

@@ -1,7 +1,7 @@
 import { inspect } from "node:util";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { DiscardFilter } from "../../api/mesh/dead-letter-api.ts";
-import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import type { DiscardFilter } from "../../base/api/mesh/dead-letter-api.ts";
+import { DEAD_LETTER_REASONS } from "../../base/api/mesh/dead-letter-reasons.ts";
 
 /** Throws InvalidOptionError unless the filter says what to delete. A field that is undefined by mistake must not delete everything. */
 export function checkDiscardFilter(filter: DiscardFilter): void {

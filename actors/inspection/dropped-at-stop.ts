@@ -1,5 +1,5 @@
-import type { DroppedMessages } from "../../api/services/backlog-api.ts";
-import { mostAffected } from "../../platform/logging/repeat-limit.ts";
+import type { DroppedMessages } from "../../base/api/services/backlog-api.ts";
+import { mostAffected } from "../../base/platform/logging/repeat-limit.ts";
 import { addressIn } from "../thread/addresses.ts";
 import type { ThreadView } from "../thread/memory.ts";
 

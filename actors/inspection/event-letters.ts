@@ -1,4 +1,4 @@
-import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
+import type { EmittedEvent } from "../../base/api/mesh/mesh-events.ts";
 import { MAX_STORED_BYTES, MAX_STORED_LETTERS, StoredLetters } from "./stored-letters.ts";
 
 /** What the record of a letter with the reason `listener-failed` has encoded. */

@@ -1,9 +1,9 @@
-import type { Clock } from "../../api/actor/ports.ts";
-import type { GroupLevel, GroupLoad, Live } from "../../api/services/live-api.ts";
-import { CountRates } from "../../coordination/primitives/count-rates.ts";
-import { totalDelayOf } from "../../coordination/registry/agent-impedance.ts";
-import { isBeating } from "../../coordination/registry/heartbeat.ts";
-import { clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
+import type { Clock } from "../../base/api/actor/ports.ts";
+import type { GroupLevel, GroupLoad, Live } from "../../base/api/services/live-api.ts";
+import { CountRates } from "../../base/coordination/primitives/count-rates.ts";
+import { totalDelayOf } from "../../base/coordination/registry/agent-impedance.ts";
+import { isBeating } from "../../base/coordination/registry/heartbeat.ts";
+import { clusterAddress, sectorAddress } from "../../base/coordination/topology/address.ts";
 import { countAgents } from "../thread/census.ts";
 import type { ThreadView } from "../thread/memory.ts";
 

@@ -1,10 +1,10 @@
-import type { Clock, Log } from "../../api/actor/ports.ts";
-import type { Incident } from "../../api/services/incident-api.ts";
-import { setNewest } from "../../coordination/primitives/bounded-map.ts";
-import { isAtOrBelow, withTreeName } from "../../coordination/topology/address.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
-import { wallOffsetMs } from "../../platform/clock.ts";
-import { withDates } from "../../platform/dates.ts";
+import type { Clock, Log } from "../../base/api/actor/ports.ts";
+import type { Incident } from "../../base/api/services/incident-api.ts";
+import { setNewest } from "../../base/coordination/primitives/bounded-map.ts";
+import { isAtOrBelow, withTreeName } from "../../base/coordination/topology/address.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
+import { wallOffsetMs } from "../../base/platform/clock.ts";
+import { withDates } from "../../base/platform/dates.ts";
 
 /** Incidents kept for `inspect`. */
 const KEPT = 5000;

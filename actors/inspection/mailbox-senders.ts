@@ -1,5 +1,5 @@
 /** Finds the main senders of a long mailbox, for `why`. */
-import type { Sender } from "../../api/services/why-api.ts";
+import type { Sender } from "../../base/api/services/why-api.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { isOverflowed } from "../../mailbox/overflow-store.ts";

@@ -1,9 +1,9 @@
 /** Finds the member of a dead letter by its ref, because its row and its name may belong to another by now. */
-import type { CutDeadLetter } from "../../api/mesh/cut.ts";
-import { addressOf } from "../../coordination/topology/address.ts";
-import { NO_MEMBER_REF } from "../../coordination/topology/member-record.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
-import { isLiveRow } from "../../coordination/topology/tree.ts";
+import type { CutDeadLetter } from "../../base/api/mesh/cut.ts";
+import { addressOf } from "../../base/coordination/topology/address.ts";
+import { NO_MEMBER_REF } from "../../base/coordination/topology/member-record.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
+import { isLiveRow } from "../../base/coordination/topology/tree.ts";
 
 /** What a dead letter calls a removed member whose name is no longer known, as after a restart. */
 const REMOVED_MEMBER = "removed-member";

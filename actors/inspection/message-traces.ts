@@ -1,7 +1,7 @@
-import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
-import type { Hop, Trace, Traces } from "../../api/services/trace-api.ts";
-import { indexOfAddress } from "../../coordination/topology/address.ts";
-import { kindOf } from "../../coordination/topology/topology.ts";
+import { MeshError, UnknownActorError } from "../../base/api/actor/errors.ts";
+import type { Hop, Trace, Traces } from "../../base/api/services/trace-api.ts";
+import { indexOfAddress } from "../../base/coordination/topology/address.ts";
+import { kindOf } from "../../base/coordination/topology/topology.ts";
 import { TRACED, type TracedMessage } from "../../mailbox/message-trace.ts";
 import { isName } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";

@@ -1,5 +1,5 @@
-import type { MeshStatus } from "../../api/mesh/status-api.ts";
-import type { Circuits } from "../../api/services/circuit-api.ts";
+import type { MeshStatus } from "../../base/api/mesh/status-api.ts";
+import type { Circuits } from "../../base/api/services/circuit-api.ts";
 
 /** Adds to a status the counts of circuit breakers that are not CLOSED, if there are any. */
 export function withOpenCircuits(status: MeshStatus, circuits: Circuits): MeshStatus {

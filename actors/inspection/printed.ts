@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
-import { errorText } from "../../coordination/primitives/values.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
+import { errorText } from "../../base/coordination/primitives/values.ts";
+import { isNamedRow } from "../../base/coordination/topology/topology.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { DeadLetter } from "../../api/mesh/dead-letter-api.ts";
+import type { DeadLetter } from "../../base/api/mesh/dead-letter-api.ts";
 import { KEPT_LETTERS, MAX_LETTER_BYTES, RecentLetters } from "./recent-letters.ts";
 
 function filled(count: number, bytes: number, letters = new RecentLetters()): RecentLetters {

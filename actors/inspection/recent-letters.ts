@@ -1,6 +1,6 @@
-import type { CutDeadLetter } from "../../api/mesh/cut.ts";
-import type { DeadLetter } from "../../api/mesh/dead-letter-api.ts";
-import { isExpendable } from "../../api/mesh/dead-letter-reasons.ts";
+import type { CutDeadLetter } from "../../base/api/mesh/cut.ts";
+import type { DeadLetter } from "../../base/api/mesh/dead-letter-api.ts";
+import { isExpendable } from "../../base/api/mesh/dead-letter-reasons.ts";
 
 /** Non-durable letters kept for listing and replay; older ones are only counted. */
 export const KEPT_LETTERS = 10_000;

@@ -1,6 +1,6 @@
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { DeadLetter, DeadLetters } from "../../api/mesh/dead-letter-api.ts";
-import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import type { DeadLetter, DeadLetters } from "../../base/api/mesh/dead-letter-api.ts";
+import { DEAD_LETTER_REASONS } from "../../base/api/mesh/dead-letter-reasons.ts";
 
 /** Letters that are resent together, so that they share a write of the journal. */
 const BATCH = 256;

@@ -1,5 +1,5 @@
 /** Turns any name that a person gives into the one by which the mesh reports that agent, cluster or sector. */
-import { indexOfAddress, withTreeName } from "../../coordination/topology/address.ts";
+import { indexOfAddress, withTreeName } from "../../base/coordination/topology/address.ts";
 import { homeOfChildPath, rowOfChildPath } from "../cell/child-paths.ts";
 import { addressIn } from "../thread/addresses.ts";
 import type { ThreadView } from "../thread/memory.ts";

@@ -1,10 +1,10 @@
 /** What the console shows of restarts and spawned children. */
 
-import type { ListedAgent } from "../../api/mesh/inspection-api.ts";
-import type { Children, ChildSummary } from "../../api/mesh/supervision.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { operationalState } from "../../coordination/registry/agent-state.ts";
-import type { Registry } from "../../coordination/registry/registry.ts";
+import type { ListedAgent } from "../../base/api/mesh/inspection-api.ts";
+import type { Children, ChildSummary } from "../../base/api/mesh/supervision.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { operationalState } from "../../base/coordination/registry/agent-state.ts";
+import type { Registry } from "../../base/coordination/registry/registry.ts";
 import type { CellTable } from "../cell/cell-table.ts";
 import { addressIn } from "../thread/addresses.ts";
 import type { ThreadView } from "../thread/memory.ts";

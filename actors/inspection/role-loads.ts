@@ -1,4 +1,4 @@
-import type { RoleLoad } from "../../api/services/live-api.ts";
+import type { RoleLoad } from "../../base/api/services/live-api.ts";
 import { countAgents } from "../thread/census.ts";
 import type { ThreadView } from "../thread/memory.ts";
 import { restartsOf } from "./restarts.ts";

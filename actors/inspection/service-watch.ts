@@ -1,4 +1,4 @@
-import type { AgentHealth } from "../../coordination/registry/agent-health.ts";
+import type { AgentHealth } from "../../base/coordination/registry/agent-health.ts";
 
 /** What main's probes know of a service beyond its registry row. */
 export interface ProbedHealth

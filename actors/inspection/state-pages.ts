@@ -1,9 +1,9 @@
 /** Shows a value one level at a time, for `browse`. */
 
 import { inspect } from "node:util";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { BrowsedEntry, BrowsedPage } from "../../api/named/browse.ts";
-import type { TableKey } from "../../api/named/tables.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import type { BrowsedEntry, BrowsedPage } from "../../base/api/named/browse.ts";
+import type { TableKey } from "../../base/api/named/tables.ts";
 import { shownValue } from "./shown-value.ts";
 
 /** Entries of a page. */

@@ -1,5 +1,5 @@
-import { downReason } from "../../coordination/registry/agent-health.ts";
-import { rowsInUse } from "../../coordination/registry/registry.ts";
+import { downReason } from "../../base/coordination/registry/agent-health.ts";
+import { rowsInUse } from "../../base/coordination/registry/registry.ts";
 import type { ThreadView } from "../thread/memory.ts";
 
 /** What a sample keeps of a row. Zero means that it has not been sampled. */

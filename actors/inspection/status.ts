@@ -1,44 +1,53 @@
-import type { Clock } from "../../api/actor/ports.ts";
+import type { Clock } from "../../base/api/actor/ports.ts";
 import type {
   AgentFilter,
   AgentListFilter,
   Inspection,
   ListedAgent,
-} from "../../api/mesh/inspection-api.ts";
-import type { Peers } from "../../api/mesh/peers.ts";
-import type { MeshStatus, WorkerStatus } from "../../api/mesh/status-api.ts";
-import type { Incident } from "../../api/services/incident-api.ts";
-import type { AgentCounts } from "../../api/services/live-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+} from "../../base/api/mesh/inspection-api.ts";
+import type { Peers } from "../../base/api/mesh/peers.ts";
+import type { MeshStatus, WorkerStatus } from "../../base/api/mesh/status-api.ts";
+import type { Incident } from "../../base/api/services/incident-api.ts";
+import type { AgentCounts } from "../../base/api/services/live-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import {
   type AgentHealth,
   downReason,
   severityOf,
-} from "../../coordination/registry/agent-health.ts";
+} from "../../base/coordination/registry/agent-health.ts";
 import {
   type AgentImpedance,
   readRow,
   totalDelayOf,
-} from "../../coordination/registry/agent-impedance.ts";
-import { ACTIVE, DEGRADED, operationalState } from "../../coordination/registry/agent-state.ts";
-import { type CapabilityTable, hasCapability } from "../../coordination/registry/capability.ts";
-import { reportedState } from "../../coordination/registry/presence.ts";
+} from "../../base/coordination/registry/agent-impedance.ts";
+import {
+  ACTIVE,
+  DEGRADED,
+  operationalState,
+} from "../../base/coordination/registry/agent-state.ts";
+import {
+  type CapabilityTable,
+  hasCapability,
+} from "../../base/coordination/registry/capability.ts";
+import { reportedState } from "../../base/coordination/registry/presence.ts";
 import {
   FLAG_DEGRADED,
   FLAG_PROCESSING_MEASURED,
   type Registry,
-} from "../../coordination/registry/registry.ts";
+} from "../../base/coordination/registry/registry.ts";
 import {
   type ClusterSummary,
   type GlobalStats,
   readClusterSummary,
   readSectorSummary,
   type SectorSummary,
-} from "../../coordination/registry/summary.ts";
-import { FROZEN_MARKS, SKIP_MARKS } from "../../coordination/routing/routes.ts";
-import { LastingScores } from "../../coordination/safeguards/lasting-scores.ts";
-import { impedanceClassName } from "../../coordination/topology/impedance-class.ts";
-import { clusterOf, kindOf, sectorOf } from "../../coordination/topology/topology.ts";
+} from "../../base/coordination/registry/summary.ts";
+import { FROZEN_MARKS, SKIP_MARKS } from "../../base/coordination/routing/routes.ts";
+import { LastingScores } from "../../base/coordination/safeguards/lasting-scores.ts";
+import { impedanceClassName } from "../../base/coordination/topology/impedance-class.ts";
+import { clusterOf, kindOf, sectorOf } from "../../base/coordination/topology/topology.ts";
+import { wallOffsetMs } from "../../base/platform/clock.ts";
+import { toDateMs, withDates } from "../../base/platform/dates.ts";
 import { readCounts } from "../../mailbox/cycle-counters.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import {
@@ -53,8 +62,6 @@ import {
   Count,
   ThreadState,
 } from "../../mailbox/layout.ts";
-import { wallOffsetMs } from "../../platform/clock.ts";
-import { toDateMs, withDates } from "../../platform/dates.ts";
 import { addressIn } from "../thread/addresses.ts";
 import { countAgents, countFailingSectors } from "../thread/census.ts";
 import type { ThreadContext } from "../thread/context.ts";

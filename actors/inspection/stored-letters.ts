@@ -1,6 +1,6 @@
-import type { CutDeadLetter } from "../../api/mesh/cut.ts";
-import type { DeadLetter } from "../../api/mesh/dead-letter-api.ts";
-import { isExpendable } from "../../api/mesh/dead-letter-reasons.ts";
+import type { CutDeadLetter } from "../../base/api/mesh/cut.ts";
+import type { DeadLetter } from "../../base/api/mesh/dead-letter-api.ts";
+import { isExpendable } from "../../base/api/mesh/dead-letter-reasons.ts";
 
 /** Limits on stored dead letters and on their payload bytes. Beyond either, the oldest is deleted, but dropped and expired ones first. */
 export const MAX_STORED_LETTERS = 100_000;

@@ -1,5 +1,5 @@
-import type { PlaceDepartures } from "../../coordination/registry/place-departures.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
+import type { PlaceDepartures } from "../../base/coordination/registry/place-departures.ts";
+import { isNamedRow } from "../../base/coordination/topology/topology.ts";
 import type { TracedMessage } from "../../mailbox/message-trace.ts";
 import type { ThreadView } from "../thread/memory.ts";
 import { isOutside } from "../thread/message-id.ts";

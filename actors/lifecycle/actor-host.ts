@@ -1,18 +1,18 @@
-import type { Behavior } from "../../api/actor/behavior.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
 import type {
   AgentDelegateOptions,
   AskOptions,
   TellOptions,
   TokenRequest,
-} from "../../api/actor/context.ts";
-import type { DelegationResult } from "../../api/actor/delegation.ts";
-import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
-import type { Receipt } from "../../api/actor/receipt.ts";
-import type { Answer } from "../../api/actor/result.ts";
-import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
-import { tagOf, withoutTag } from "../../coordination/registry/child-ref.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
-import { toUserRef, translatesRefs } from "../../coordination/topology/tree-refs.ts";
+} from "../../base/api/actor/context.ts";
+import type { DelegationResult } from "../../base/api/actor/delegation.ts";
+import { InvalidOptionError, MeshError, MeshStoppedError } from "../../base/api/actor/errors.ts";
+import type { Receipt } from "../../base/api/actor/receipt.ts";
+import type { Answer } from "../../base/api/actor/result.ts";
+import type { EmittedEvent } from "../../base/api/mesh/mesh-events.ts";
+import { tagOf, withoutTag } from "../../base/coordination/registry/child-ref.ts";
+import { isNamedRow } from "../../base/coordination/topology/topology.ts";
+import { toUserRef, translatesRefs } from "../../base/coordination/topology/tree-refs.ts";
 import { NO_EMBARGO } from "../../mailbox/embargo.ts";
 import type { AgentCell, CellHost, TurnEnvelope } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";

@@ -1,7 +1,7 @@
-import type { Behavior } from "../../api/actor/behavior.ts";
-import { ACTIVE, STARTING, STOPPED } from "../../coordination/registry/agent-state.ts";
-import { setCapabilities } from "../../coordination/registry/capability.ts";
-import { FLAG_UNRESTORED } from "../../coordination/registry/registry.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import { ACTIVE, STARTING, STOPPED } from "../../base/coordination/registry/agent-state.ts";
+import { setCapabilities } from "../../base/coordination/registry/capability.ts";
+import { FLAG_UNRESTORED } from "../../base/coordination/registry/registry.ts";
 import {
   CONTROL_BOOTED,
   CONTROL_CURRENT,

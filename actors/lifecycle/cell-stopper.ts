@@ -1,13 +1,13 @@
-import type { Behavior, CleanupReason } from "../../api/actor/behavior.ts";
-import { MeshError } from "../../api/actor/errors.ts";
+import type { Behavior, CleanupReason } from "../../base/api/actor/behavior.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
 import {
   isUnrestored,
   OFFLINE,
   QUARANTINED,
   STOPPED,
-} from "../../coordination/registry/agent-state.ts";
-import { rowOfRef } from "../../coordination/registry/child-ref.ts";
-import { toUserRef } from "../../coordination/topology/tree-refs.ts";
+} from "../../base/coordination/registry/agent-state.ts";
+import { rowOfRef } from "../../base/coordination/registry/child-ref.ts";
+import { toUserRef } from "../../base/coordination/topology/tree-refs.ts";
 import { FrameFlag, frameFlags, framePriority, isMarkedTell } from "../../mailbox/frame.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import type { MessageEntry } from "../../mailbox/overflow-store.ts";

@@ -1,10 +1,10 @@
-import { SpawnLimitError } from "../../api/actor/errors.ts";
-import { NOT_STARTED, STOPPED } from "../../coordination/registry/agent-state.ts";
-import { firstTag, nextTag } from "../../coordination/registry/child-ref.ts";
-import { FLAG_LOST, rowsInUse, useRows } from "../../coordination/registry/registry.ts";
+import { SpawnLimitError } from "../../base/api/actor/errors.ts";
+import { NOT_STARTED, STOPPED } from "../../base/coordination/registry/agent-state.ts";
+import { firstTag, nextTag } from "../../base/coordination/registry/child-ref.ts";
+import { FLAG_LOST, rowsInUse, useRows } from "../../base/coordination/registry/registry.ts";
+import { seededRandom } from "../../base/platform/clock.ts";
 import { fence } from "../../mailbox/fence.ts";
 import { Fifo } from "../../mailbox/fifo.ts";
-import { seededRandom } from "../../platform/clock.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import type { ThreadContext } from "../thread/context.ts";
 

@@ -1,8 +1,8 @@
-import type { Behavior } from "../../api/actor/behavior.ts";
-import { STOPPED } from "../../coordination/registry/agent-state.ts";
-import { refOf } from "../../coordination/registry/child-ref.ts";
-import { seedProfile } from "../../coordination/registry/profile.ts";
-import { FLAG_LOST } from "../../coordination/registry/registry.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import { STOPPED } from "../../base/coordination/registry/agent-state.ts";
+import { refOf } from "../../base/coordination/registry/child-ref.ts";
+import { seedProfile } from "../../base/coordination/registry/profile.ts";
+import { FLAG_LOST } from "../../base/coordination/registry/registry.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
 import type { BootWaits } from "../thread/boot-waits.ts";

@@ -8,18 +8,18 @@
  * bulk copy has priority 1, and so follows priority 2 as well. Behind messages of priority 0 it queues again.
  */
 
-import type { Signal } from "../../api/actor/signal.ts";
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import type { Signal } from "../../base/api/actor/signal.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
 import {
   NOT_STARTED,
   QUARANTINED,
   STOPPED,
   VACANT_SLOT,
-} from "../../coordination/registry/agent-state.ts";
-import { refOf, refWithTag, rowOfRef, tagOf } from "../../coordination/registry/child-ref.ts";
-import { FLAG_LOST } from "../../coordination/registry/registry.ts";
-import { sectorOf } from "../../coordination/topology/topology.ts";
-import { fromUserRef } from "../../coordination/topology/tree-refs.ts";
+} from "../../base/coordination/registry/agent-state.ts";
+import { refOf, refWithTag, rowOfRef, tagOf } from "../../base/coordination/registry/child-ref.ts";
+import { FLAG_LOST } from "../../base/coordination/registry/registry.ts";
+import { sectorOf } from "../../base/coordination/topology/topology.ts";
+import { fromUserRef } from "../../base/coordination/topology/tree-refs.ts";
 import type { WatchResource } from "../../mailbox/actor-resource.ts";
 import { FrameKind, frameType } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";

@@ -1,7 +1,12 @@
-import { describeError, type ErrorDetails } from "../../api/actor/error-details.ts";
-import { MeshStoppedError } from "../../api/actor/errors.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { isOver, NOT_STARTED, OFFLINE, STARTING } from "../../coordination/registry/agent-state.ts";
+import { describeError, type ErrorDetails } from "../../base/api/actor/error-details.ts";
+import { MeshStoppedError } from "../../base/api/actor/errors.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import {
+  isOver,
+  NOT_STARTED,
+  OFFLINE,
+  STARTING,
+} from "../../base/coordination/registry/agent-state.ts";
 import {
   decodeMember,
   encodeMember,
@@ -9,9 +14,9 @@ import {
   isRecordSubject,
   type Member,
   RECORD_SUBJECTS,
-} from "../../coordination/topology/member-record.ts";
-import { agentsOfCluster, clusterOf, leadOf } from "../../coordination/topology/topology.ts";
-import { declaredRowsOf, type PlacedTree } from "../../coordination/topology/tree.ts";
+} from "../../base/coordination/topology/member-record.ts";
+import { agentsOfCluster, clusterOf, leadOf } from "../../base/coordination/topology/topology.ts";
+import { declaredRowsOf, type PlacedTree } from "../../base/coordination/topology/tree.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import { DeadLetterCode } from "../sending/dead-letter-code.ts";
 import type { EnrollRequest, MemberReply } from "../thread/control-requests.ts";

@@ -1,6 +1,6 @@
-import { emptiedLeadOf } from "../../coordination/registry/place-departures.ts";
-import { seedProfile } from "../../coordination/registry/profile.ts";
-import { isNamedRow, leadOf } from "../../coordination/topology/topology.ts";
+import { emptiedLeadOf } from "../../base/coordination/registry/place-departures.ts";
+import { seedProfile } from "../../base/coordination/registry/profile.ts";
+import { isNamedRow, leadOf } from "../../base/coordination/topology/topology.ts";
 import type { CellStarter } from "./cell-starter.ts";
 import type { ActorLifecycleParts } from "./lifecycle-parts.ts";
 

@@ -1,4 +1,4 @@
-import { isNamedRow, sectorOf } from "../../coordination/topology/topology.ts";
+import { isNamedRow, sectorOf } from "../../base/coordination/topology/topology.ts";
 import { FrameFlag, frameFlags } from "../../mailbox/frame.ts";
 import type { MessageEntry } from "../../mailbox/overflow-store.ts";
 import type { ThreadContext } from "../thread/context.ts";

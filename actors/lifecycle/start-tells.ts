@@ -7,11 +7,11 @@
  * turn, are then deferred until it has arrived.
  */
 import { isDeepStrictEqual } from "node:util";
-import type { TellOptions } from "../../api/actor/context.ts";
-import { writeMeaning } from "../../coordination/conflicts/written-value.ts";
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
+import type { TellOptions } from "../../base/api/actor/context.ts";
+import { writeMeaning } from "../../base/coordination/conflicts/written-value.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { isNamedRow } from "../../base/coordination/topology/topology.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";

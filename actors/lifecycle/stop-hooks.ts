@@ -1,6 +1,6 @@
-import type { Behavior, CleanupReason } from "../../api/actor/behavior.ts";
-import { describeError, summaryOf } from "../../api/actor/error-details.ts";
-import { isThenable } from "../../platform/promises.ts";
+import type { Behavior, CleanupReason } from "../../base/api/actor/behavior.ts";
+import { describeError, summaryOf } from "../../base/api/actor/error-details.ts";
+import { isThenable } from "../../base/platform/promises.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { StoppedStates } from "./stopped-states.ts";

@@ -1,4 +1,4 @@
-import { describeError, summaryOf } from "../../api/actor/error-details.ts";
+import { describeError, summaryOf } from "../../base/api/actor/error-details.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
 import type { Checkpoints } from "../cell/checkpoints.ts";

@@ -1,10 +1,10 @@
-import type { AgentDelegateOptions } from "../../api/actor/context.ts";
-import type { DelegateOptions, DelegationResult } from "../../api/actor/delegation.ts";
-import { type ErrorDetails, reviveError } from "../../api/actor/error-details.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import { dataOf, RefusalError, type RefusalReason } from "../../api/actor/refusal.ts";
-import type { Answer, Ready } from "../../api/actor/result.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+import type { AgentDelegateOptions } from "../../base/api/actor/context.ts";
+import type { DelegateOptions, DelegationResult } from "../../base/api/actor/delegation.ts";
+import { type ErrorDetails, reviveError } from "../../base/api/actor/error-details.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import { dataOf, RefusalError, type RefusalReason } from "../../base/api/actor/refusal.ts";
+import type { Answer, Ready } from "../../base/api/actor/result.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { RoleFinder } from "../cell/role-finder.ts";
 import type { Outbox } from "../sending/outbox.ts";

@@ -1,6 +1,6 @@
-import { AskCycleError } from "../../api/actor/errors.ts";
-import type { SuspendedWait, Wait } from "../../coordination/deadlocks/wait-edges.ts";
-import { STARTING } from "../../coordination/registry/agent-state.ts";
+import { AskCycleError } from "../../base/api/actor/errors.ts";
+import type { SuspendedWait, Wait } from "../../base/coordination/deadlocks/wait-edges.ts";
+import { STARTING } from "../../base/coordination/registry/agent-state.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { type AddressView, addressIn } from "../thread/addresses.ts";

@@ -1,8 +1,8 @@
-import type { AskOptions } from "../../api/actor/context.ts";
-import { UndeliverableError } from "../../api/actor/errors.ts";
-import type { Answer } from "../../api/actor/result.ts";
-import { NO_EDGE, type Wait } from "../../coordination/deadlocks/wait-edges.ts";
-import { STARTING } from "../../coordination/registry/agent-state.ts";
+import type { AskOptions } from "../../base/api/actor/context.ts";
+import { UndeliverableError } from "../../base/api/actor/errors.ts";
+import type { Answer } from "../../base/api/actor/result.ts";
+import { NO_EDGE, type Wait } from "../../base/coordination/deadlocks/wait-edges.ts";
+import { STARTING } from "../../base/coordination/registry/agent-state.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import { isAtMessage } from "../cell/current-message.ts";
 import { DEFAULT_PRIORITY } from "../sending/fast-sender.ts";

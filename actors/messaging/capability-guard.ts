@@ -1,21 +1,25 @@
-import type { SendOptions, TellOptions } from "../../api/actor/context.ts";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import { DROPPED, type Receipt } from "../../api/actor/receipt.ts";
-import { type Conflict, type ConflictDetail, conflict } from "../../api/actor/result.ts";
-import type { CapabilityTable } from "../../coordination/registry/capability.ts";
+import type { SendOptions, TellOptions } from "../../base/api/actor/context.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import { DROPPED, type Receipt } from "../../base/api/actor/receipt.ts";
+import { type Conflict, type ConflictDetail, conflict } from "../../base/api/actor/result.ts";
+import type { CapabilityTable } from "../../base/coordination/registry/capability.ts";
 import {
   capabilitiesOf,
   hasCapability,
   MAX_CAPABILITIES,
-} from "../../coordination/registry/capability.ts";
-import { addressOf } from "../../coordination/topology/address.ts";
+} from "../../base/coordination/registry/capability.ts";
+import { addressOf } from "../../base/coordination/topology/address.ts";
+import { toDateMs } from "../../base/platform/dates.ts";
+import {
+  MAX_TOKEN_BYTES,
+  type TrustedToken,
+  useFault,
+} from "../../base/trust/crypto/token-chain.ts";
+import { isForged } from "../../base/trust/lanes/token-checks.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { Count } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import { AuthorizedMessage } from "../../mailbox/values/authorized-message.ts";
-import { toDateMs } from "../../platform/dates.ts";
-import { MAX_TOKEN_BYTES, type TrustedToken, useFault } from "../../trust/crypto/token-chain.ts";
-import { isForged } from "../../trust/lanes/token-checks.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
 import type { Hooks } from "../hooks.ts";

@@ -1,6 +1,6 @@
-import type { Priority } from "../../api/actor/context.ts";
-import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
-import type { Answer } from "../../api/actor/result.ts";
+import type { Priority } from "../../base/api/actor/context.ts";
+import { MeshError, MeshStoppedError } from "../../base/api/actor/errors.ts";
+import type { Answer } from "../../base/api/actor/result.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";

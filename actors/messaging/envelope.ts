@@ -1,9 +1,9 @@
-import type { Envelope, OperationEnvelope, Priority } from "../../api/actor/context.ts";
+import type { Envelope, OperationEnvelope, Priority } from "../../base/api/actor/context.ts";
 import {
   rowOfRef,
   senderRefOf,
   unreachableChildRef,
-} from "../../coordination/registry/child-ref.ts";
+} from "../../base/coordination/registry/child-ref.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind, framePriority } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { entryMemory, entryRoom } from "../../mailbox/journal-entry.ts";

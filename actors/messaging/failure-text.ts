@@ -7,8 +7,8 @@ import {
   type ErrorDetails,
   MAX_DETAILS_BYTES,
   reviveError,
-} from "../../api/actor/error-details.ts";
-import { AgentFailedError } from "../../api/actor/errors.ts";
+} from "../../base/api/actor/error-details.ts";
+import { AgentFailedError } from "../../base/api/actor/errors.ts";
 
 /** Characters of the reason. */
 export const MAX_REASON = 1000;

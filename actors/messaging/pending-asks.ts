@@ -1,6 +1,6 @@
-import { MeshStoppedError } from "../../api/actor/errors.ts";
-import type { Answer } from "../../api/actor/result.ts";
-import { grownTo } from "../../coordination/primitives/columns.ts";
+import { MeshStoppedError } from "../../base/api/actor/errors.ts";
+import type { Answer } from "../../base/api/actor/result.ts";
+import { grownTo } from "../../base/coordination/primitives/columns.ts";
 import type { AskTable } from "../hooks.ts";
 import { IDS_AN_EPOCH, idRange } from "../thread/epoch-ids.ts";
 import type { TimerId, TimerTarget, TimerWheel } from "../thread/timer-wheel.ts";

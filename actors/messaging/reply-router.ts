@@ -1,7 +1,7 @@
-import { PayloadTooLargeError, UndeliverableError } from "../../api/actor/errors.ts";
-import { dataOf, RefusalError, type RefusalReason } from "../../api/actor/refusal.ts";
-import type { Answer, ConflictDetail, Result } from "../../api/actor/result.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
+import { PayloadTooLargeError, UndeliverableError } from "../../base/api/actor/errors.ts";
+import { dataOf, RefusalError, type RefusalReason } from "../../base/api/actor/refusal.ts";
+import type { Answer, ConflictDetail, Result } from "../../base/api/actor/result.ts";
+import { isNamedRow } from "../../base/coordination/topology/topology.ts";
 import { answerPriority, FrameFlag, frameFlags, frameTrinary } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { CONTROL_RESUMED, SLOT_FRAME } from "../../mailbox/layout.ts";

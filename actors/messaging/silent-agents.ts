@@ -1,7 +1,7 @@
-import { isDeviceRow } from "../../coordination/planning/device-traffic.ts";
-import type { Registry } from "../../coordination/registry/registry.ts";
-import { isPerson } from "../../coordination/registry/timing-class.ts";
-import { FROZEN_MARKS } from "../../coordination/routing/routes.ts";
+import { isDeviceRow } from "../../base/coordination/planning/device-traffic.ts";
+import type { Registry } from "../../base/coordination/registry/registry.ts";
+import { isPerson } from "../../base/coordination/registry/timing-class.ts";
+import { FROZEN_MARKS } from "../../base/coordination/routing/routes.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT, CONTROL_SINCE_F64 } from "../../mailbox/layout.ts";
 import type { ThreadContext } from "../thread/context.ts";

@@ -1,4 +1,4 @@
-import { isNamedRow, type Topology } from "../../coordination/topology/topology.ts";
+import { isNamedRow, type Topology } from "../../base/coordination/topology/topology.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind, JOURNALED } from "../../mailbox/frame.ts";
 
 /** A timer ends with its incarnation, and a tell with a receipt is resent by the node that it came from. */

@@ -1,5 +1,5 @@
-import type { Behavior } from "../../api/actor/behavior.ts";
-import { rowsInUse } from "../../coordination/registry/registry.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import { rowsInUse } from "../../base/coordination/registry/registry.ts";
 import { SlotState } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { AgentCell, CellExtras } from "../cell/cell.ts";

@@ -1,7 +1,7 @@
 /** The agents of a rehearsal. They take the paths that real agents will take at T, and have none of the user's code. */
-import type { Behavior } from "../../api/actor/behavior.ts";
-import type { ActorContext } from "../../api/actor/context.ts";
-import { ready } from "../../api/actor/result.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import type { ActorContext } from "../../base/api/actor/context.ts";
+import { ready } from "../../base/api/actor/result.ts";
 import type { Handlers } from "../cell/handlers.ts";
 
 /** An understudy's state. */

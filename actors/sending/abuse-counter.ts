@@ -1,5 +1,5 @@
-import type { FailureClass } from "../../api/services/failure-api.ts";
-import { setNewest } from "../../coordination/primitives/bounded-map.ts";
+import type { FailureClass } from "../../base/api/services/failure-api.ts";
+import { setNewest } from "../../base/coordination/primitives/bounded-map.ts";
 import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
 
@@ -11,7 +11,7 @@ const MAX_SENDERS = 1_024;
 
 /**
  * Counts each agent's refused sends, and reports every tenth refusal to main. Several reports of the class
- * BYZANTINE_BEHAVIOR, such as forged tokens, make a rogue agent (`coordination/safeguards/anomaly-tree.ts`).
+ * BYZANTINE_BEHAVIOR, such as forged tokens, make a rogue agent (`base/coordination/safeguards/anomaly-tree.ts`).
  */
 export class AbuseCounter {
   readonly #thread: ThreadContext;

@@ -1,6 +1,6 @@
-import { PayloadTooLargeError, TurnLimitError } from "../../api/actor/errors.ts";
-import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
-import { sectorOf } from "../../coordination/topology/topology.ts";
+import { PayloadTooLargeError, TurnLimitError } from "../../base/api/actor/errors.ts";
+import type { EmittedEvent } from "../../base/api/mesh/mesh-events.ts";
+import { sectorOf } from "../../base/coordination/topology/topology.ts";
 import type { WordMemory } from "../../mailbox/copy.ts";
 import { endOfEmbargo, NO_EMBARGO } from "../../mailbox/embargo.ts";
 import { FrameFlag, frameFlags } from "../../mailbox/frame.ts";

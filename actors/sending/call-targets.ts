@@ -1,4 +1,4 @@
-import { namedRowsOf, type Topology } from "../../coordination/topology/topology.ts";
+import { namedRowsOf, type Topology } from "../../base/coordination/topology/topology.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { hashOf } from "../thread/names.ts";
 

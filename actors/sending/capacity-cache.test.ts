@@ -3,7 +3,7 @@ import {
   createRegistry,
   type Registry,
   registryBytes,
-} from "../../coordination/registry/registry.ts";
+} from "../../base/coordination/registry/registry.ts";
 import { DEFAULT_BOUNDS, type MailboxBounds } from "../../mailbox/overflow.ts";
 import { CapacityCache } from "./capacity-cache.ts";
 

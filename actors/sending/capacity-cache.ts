@@ -1,4 +1,4 @@
-import type { Registry } from "../../coordination/registry/registry.ts";
+import type { Registry } from "../../base/coordination/registry/registry.ts";
 import { boundsAcrossNodes, hasRoom, type MailboxBounds } from "../../mailbox/overflow.ts";
 import type { OverflowGauge } from "../../mailbox/overflow-memory.ts";
 import type { StagedLoad } from "./staged-effects.ts";

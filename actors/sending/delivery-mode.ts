@@ -1,7 +1,7 @@
-import type { TellOptions } from "../../api/actor/context.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import { ACCEPTED, type Receipt, WaitingReceipt } from "../../api/actor/receipt.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
+import type { TellOptions } from "../../base/api/actor/context.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import { ACCEPTED, type Receipt, WaitingReceipt } from "../../base/api/actor/receipt.ts";
+import { isNamedRow } from "../../base/coordination/topology/topology.ts";
 import { FrameFlag, isJournaledTell } from "../../mailbox/frame.ts";
 import type { Header } from "../../mailbox/header.ts";
 import type { AgentCell } from "../cell/cell.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { TellOptions } from "../../api/actor/context.ts";
+import type { TellOptions } from "../../base/api/actor/context.ts";
 import { Custody } from "../../mailbox/custody.ts";
 import { FRAME_LENGTH, FRAME_TYPE, FrameFlag, frameFlags } from "../../mailbox/frame.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";

@@ -1,5 +1,5 @@
-import { PayloadTooLargeError } from "../../api/actor/errors.ts";
-import { sectorOf } from "../../coordination/topology/topology.ts";
+import { PayloadTooLargeError } from "../../base/api/actor/errors.ts";
+import { sectorOf } from "../../base/coordination/topology/topology.ts";
 import type { WordMemory } from "../../mailbox/copy.ts";
 import { copyWords } from "../../mailbox/copy.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind, MAX_FRAME_KIND } from "../../mailbox/frame.ts";

@@ -1,7 +1,7 @@
-import type { Priority } from "../../api/actor/context.ts";
-import { isSealed, RouteMark, SEAL_MARKS } from "../../coordination/routing/routes.ts";
-import { FloodGate } from "../../coordination/safeguards/flood-gate.ts";
-import { UrgentShare } from "../../coordination/safeguards/urgent-share.ts";
+import type { Priority } from "../../base/api/actor/context.ts";
+import { isSealed, RouteMark, SEAL_MARKS } from "../../base/coordination/routing/routes.ts";
+import { FloodGate } from "../../base/coordination/safeguards/flood-gate.ts";
+import { UrgentShare } from "../../base/coordination/safeguards/urgent-share.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import { Count } from "../../mailbox/layout.ts";
 import { boundsAcrossNodes, type MailboxBounds } from "../../mailbox/overflow.ts";

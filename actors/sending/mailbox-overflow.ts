@@ -1,4 +1,4 @@
-import { thrownMessage } from "../../api/actor/error-details.ts";
+import { thrownMessage } from "../../base/api/actor/error-details.ts";
 import type { Custody } from "../../mailbox/custody.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind, framePriority } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";

@@ -1,9 +1,9 @@
 // Backlogs behind a full lane. Both dispatchers run on one thread, so that main can be arbitrarily slow.
 import { expect, test } from "vitest";
-import { STOPPED } from "../../coordination/registry/agent-state.ts";
+import { STOPPED } from "../../base/coordination/registry/agent-state.ts";
+import { seededRandom } from "../../base/platform/clock.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import { DEFAULT_BOUNDS } from "../../mailbox/overflow.ts";
-import { seededRandom } from "../../platform/clock.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { planThreads } from "../../test/support/two-threads.ts";
 import { framesPerCommit } from "../thread/commit-size.ts";

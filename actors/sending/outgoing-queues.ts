@@ -1,4 +1,4 @@
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
 import { Fifo } from "../../mailbox/fifo.ts";
 import { FRAME_BYTES, framePriority } from "../../mailbox/frame.ts";
 import { type Header, isMarked, urgency } from "../../mailbox/header.ts";

@@ -1,4 +1,4 @@
-import type { Receipt, ReceiptStatus } from "../../api/actor/receipt.ts";
+import type { Receipt, ReceiptStatus } from "../../base/api/actor/receipt.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { TimerId, TimerTarget } from "../thread/timer-wheel.ts";

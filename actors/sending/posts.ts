@@ -19,7 +19,7 @@ const NO_ROOM_TO_ANSWER =
 /** Call it when the answer's turn is on disk. It calls `send` when the answer may leave. */
 export type AnswerHold = (send: () => void) => void;
 
-/** Delays answers beyond the disk. See `named/calls/delivery-holds.ts`. */
+/** Delays answers beyond the disk. See `features/named/calls/delivery-holds.ts`. */
 export interface AnswerHolds {
   /** Whether the agent's next answer needs a hold. */
   has(agent: number): boolean;

@@ -1,5 +1,5 @@
-import type { Receipt } from "../../api/actor/receipt.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
+import type { Receipt } from "../../base/api/actor/receipt.ts";
+import { isNamedRow } from "../../base/coordination/topology/topology.ts";
 import { endOfEmbargo, NO_EMBARGO } from "../../mailbox/embargo.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import { copyHeader, emptyHeader, type Header, isMessage, urgency } from "../../mailbox/header.ts";

@@ -1,4 +1,4 @@
-import { FLAG_PROCESSING_MEASURED } from "../../coordination/registry/registry.ts";
+import { FLAG_PROCESSING_MEASURED } from "../../base/coordination/registry/registry.ts";
 import type { ThreadContext } from "../thread/context.ts";
 
 /** A send that overflows costs 1 µs while the overflow is empty. That doubles this often until it is full. */

@@ -1,4 +1,4 @@
-import type { WaitingReceipt } from "../../api/actor/receipt.ts";
+import type { WaitingReceipt } from "../../base/api/actor/receipt.ts";
 import { Fifo } from "../../mailbox/fifo.ts";
 import type { Header } from "../../mailbox/header.ts";
 import type { AgentCell } from "../cell/cell.ts";

@@ -1,12 +1,12 @@
 // Durable messages are sent exactly once, even if the thread or process dies while their turn is open.
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import type { Cut } from "../../api/mesh/cut.ts";
+import { type Behavior, defineAgent } from "../../base/api/actor/behavior.ts";
+import type { Cut } from "../../base/api/mesh/cut.ts";
+import { seededRandom } from "../../base/platform/clock.ts";
 import { CONTROL_EPOCH, Count } from "../../mailbox/layout.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { ShapeTable, shapesBytes } from "../../mailbox/values/shapes.ts";
-import { seededRandom } from "../../platform/clock.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { bootWorker } from "../../runtime/workers/worker-boot.ts";
 import { restoreCut } from "../../storage/freeze/cut-restorer.ts";

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
-import { isLiveRow } from "../../coordination/topology/tree.ts";
-import { toUserRef } from "../../coordination/topology/tree-refs.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
+import { isLiveRow } from "../../base/coordination/topology/tree.ts";
+import { toUserRef } from "../../base/coordination/topology/tree-refs.ts";
 import { keepResource, resourceIn, type SentResource } from "../../mailbox/actor-resource.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind, isMarkedTell } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";

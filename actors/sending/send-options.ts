@@ -1,7 +1,7 @@
-import type { AskOptions, SendOptions, TellOptions } from "../../api/actor/context.ts";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import { checkType } from "../../api/actor/known-options.ts";
-import { MAX_DATE_MS } from "../../coordination/planning/arrival-time.ts";
+import type { AskOptions, SendOptions, TellOptions } from "../../base/api/actor/context.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import { checkType } from "../../base/api/actor/known-options.ts";
+import { MAX_DATE_MS } from "../../base/coordination/planning/arrival-time.ts";
 
 const PRIORITIES: readonly unknown[] = [0, 1, 2, 3];
 

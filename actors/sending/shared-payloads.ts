@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
 import { types } from "node:util";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { RoutingStrategy, Verb } from "../../api/actor/message.ts";
-import type { Trinary } from "../../api/actor/result.ts";
-import type { CascadeStrategy } from "../../api/mesh/operation-api.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { RoutingStrategy, Verb } from "../../base/api/actor/message.ts";
+import type { Trinary } from "../../base/api/actor/result.ts";
+import type { CascadeStrategy } from "../../base/api/mesh/operation-api.ts";
 import { fence } from "../../mailbox/fence.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";

@@ -1,11 +1,11 @@
-import { TurnLimitError, UndeliverableError } from "../../api/actor/errors.ts";
+import { TurnLimitError, UndeliverableError } from "../../base/api/actor/errors.ts";
 import {
   ACCEPTED,
   DROPPED,
   REJECTED,
   type Receipt,
   WaitingReceipt,
-} from "../../api/actor/receipt.ts";
+} from "../../base/api/actor/receipt.ts";
 import { FrameKind, ttlPausesWhenFrozen } from "../../mailbox/frame.ts";
 import { markTell } from "../../mailbox/header.ts";
 import { CONTROL_RESUMED } from "../../mailbox/layout.ts";

@@ -1,9 +1,9 @@
 /** Translates between rows and the addresses that users see, which for named agents are `kind:key`. */
 
-import { UnknownActorError } from "../../api/actor/errors.ts";
-import { kindOfName } from "../../api/named/name.ts";
-import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
-import { isNamedRow, type Topology } from "../../coordination/topology/topology.ts";
+import { UnknownActorError } from "../../base/api/actor/errors.ts";
+import { kindOfName } from "../../base/api/named/name.ts";
+import { addressOf, indexOfAddress } from "../../base/coordination/topology/address.ts";
+import { isNamedRow, type Topology } from "../../base/coordination/topology/topology.ts";
 import type { ChildNames } from "./child-names.ts";
 import type { ThreadView } from "./memory.ts";
 import type { NameTable } from "./name-table.ts";

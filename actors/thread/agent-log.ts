@@ -1,8 +1,8 @@
 /** `ctx.log`, which takes its arguments as pino does. */
 
 import { format } from "node:util";
-import type { AgentLog, Log } from "../../api/actor/ports.ts";
-import { withoutLimit } from "../../platform/logging/repeat-limit.ts";
+import type { AgentLog, Log } from "../../base/api/actor/ports.ts";
+import { withoutLimit } from "../../base/platform/logging/repeat-limit.ts";
 
 /** `log`, with an agent's name in every entry. Repeated entries are all written. */
 export function namedLog(log: Log, actor: string): AgentLog {

@@ -1,4 +1,4 @@
-import { leadOf, sectorOf } from "../../coordination/topology/topology.ts";
+import { leadOf, sectorOf } from "../../base/coordination/topology/topology.ts";
 import type { ThreadView } from "./memory.ts";
 
 /** What {@link threadOfAsker} gives for an agent whose sector has left this node, so that its asks have ended. */

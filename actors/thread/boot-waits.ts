@@ -1,5 +1,5 @@
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
-import { isLiveRow } from "../../coordination/topology/tree.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
+import { isLiveRow } from "../../base/coordination/topology/tree.ts";
 import type { ThreadView } from "./memory.ts";
 
 /**

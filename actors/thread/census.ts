@@ -1,6 +1,6 @@
 /** Lists and counts the agents of a node: those with a place in the topology, and the children that they have spawned. */
-import type { AgentCounts } from "../../api/services/live-api.ts";
-import { downReason } from "../../coordination/registry/agent-health.ts";
+import type { AgentCounts } from "../../base/api/services/live-api.ts";
+import { downReason } from "../../base/coordination/registry/agent-health.ts";
 import {
   ACTIVE,
   DEGRADED,
@@ -11,13 +11,17 @@ import {
   STARTING,
   STOPPED,
   VACANT_SLOT,
-} from "../../coordination/registry/agent-state.ts";
-import { reportedState } from "../../coordination/registry/presence.ts";
-import { FLAG_BLOCKED, FLAG_DEGRADED, rowsInUse } from "../../coordination/registry/registry.ts";
-import { HEALTHY_ACTIVE_RATE } from "../../coordination/registry/summary.ts";
-import { CIRCUIT_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
-import { isNamedRow, namedRowsOf } from "../../coordination/topology/topology.ts";
-import { isLiveRow } from "../../coordination/topology/tree.ts";
+} from "../../base/coordination/registry/agent-state.ts";
+import { reportedState } from "../../base/coordination/registry/presence.ts";
+import {
+  FLAG_BLOCKED,
+  FLAG_DEGRADED,
+  rowsInUse,
+} from "../../base/coordination/registry/registry.ts";
+import { HEALTHY_ACTIVE_RATE } from "../../base/coordination/registry/summary.ts";
+import { CIRCUIT_MARKS, RouteMark } from "../../base/coordination/routing/routes.ts";
+import { isNamedRow, namedRowsOf } from "../../base/coordination/topology/topology.ts";
+import { isLiveRow } from "../../base/coordination/topology/tree.ts";
 import type { ThreadView } from "./memory.ts";
 
 /**

@@ -5,7 +5,7 @@
  *
  * The child's thread writes. The text is only for display, so a read that overlaps a write is not guarded against.
  */
-import type { Topology } from "../../coordination/topology/topology.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
 
 const ROW_BYTES = 48;
 /** A name may come from a user's data, and is shown in terminals and typed in shells. */

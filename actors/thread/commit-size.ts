@@ -1,4 +1,4 @@
-import type { ThreadTrust } from "../../trust/lanes/thread-trust.ts";
+import type { ThreadTrust } from "../../base/trust/lanes/thread-trust.ts";
 
 const FRAMES = 64;
 /** The batch size with signing: signing and verifying a commit takes as long as fifty messages. */

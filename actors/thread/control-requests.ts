@@ -1,16 +1,16 @@
 /** The control requests that threads send each other, and their replies. */
 
-import type { ErrorDetails } from "../../api/actor/error-details.ts";
-import type { RoleMatch } from "../../api/mesh/role-queries.ts";
-import type { Children } from "../../api/mesh/supervision.ts";
-import type { BrowseQuery } from "../../api/named/browse.ts";
-import type { AccessRequest } from "../../api/named/kind-context.ts";
-import type { FailureClass } from "../../api/services/failure-api.ts";
-import type { TapEntry } from "../../api/services/tap-api.ts";
-import type { Sender } from "../../api/services/why-api.ts";
-import type { RemoteClockReading } from "../../coordination/clocks/remote-clocks.ts";
-import type { Member } from "../../coordination/topology/member-record.ts";
-import type { IndexRange } from "../../coordination/topology/placement.ts";
+import type { ErrorDetails } from "../../base/api/actor/error-details.ts";
+import type { RoleMatch } from "../../base/api/mesh/role-queries.ts";
+import type { Children } from "../../base/api/mesh/supervision.ts";
+import type { BrowseQuery } from "../../base/api/named/browse.ts";
+import type { AccessRequest } from "../../base/api/named/kind-context.ts";
+import type { FailureClass } from "../../base/api/services/failure-api.ts";
+import type { TapEntry } from "../../base/api/services/tap-api.ts";
+import type { Sender } from "../../base/api/services/why-api.ts";
+import type { RemoteClockReading } from "../../base/coordination/clocks/remote-clocks.ts";
+import type { Member } from "../../base/coordination/topology/member-record.ts";
+import type { IndexRange } from "../../base/coordination/topology/placement.ts";
 
 /** An ask whose caller has aborted it. Sender, number and time identify a message on every node (`origin-id.ts`). */
 export interface AbortRequest {
@@ -90,7 +90,7 @@ interface ReleaseCallsRequest {
   readonly verb: "release-calls";
 }
 
-/** An agent of this tier on another node awaits the agent `name`. See `named/admission/call-tiers.ts`. */
+/** An agent of this tier on another node awaits the agent `name`. See `features/named/admission/call-tiers.ts`. */
 interface InheritTierRequest {
   readonly verb: "inherit-tier";
   readonly name: string;
@@ -253,7 +253,7 @@ export interface SearchRequest {
   readonly role: string;
   readonly sectors: IndexRange;
   readonly from: number;
-  /** See `named/queries/conditions.ts`. */
+  /** See `features/named/queries/conditions.ts`. */
   readonly conditions: readonly {
     readonly field: string;
     readonly intervals: readonly (readonly [from: string, to: string])[];

@@ -1,5 +1,5 @@
-import type { Log } from "../../api/actor/ports.ts";
-import { mostAffected } from "../../platform/logging/repeat-limit.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
+import { mostAffected } from "../../base/platform/logging/repeat-limit.ts";
 
 /** Least time between two warnings with the same text, ms. */
 const WARNING_MS = 60_000;

@@ -5,7 +5,7 @@
  *   ├ sequence ┼ bytes used ┤ then for each name: ├ length (2 bytes) ┼ UTF-8 ┤
  */
 
-import { RouteMark, type RouteMarks } from "../../coordination/routing/routes.ts";
+import { RouteMark, type RouteMarks } from "../../base/coordination/routing/routes.ts";
 import { fence } from "../../mailbox/fence.ts";
 import { MAX_NAME_BYTES } from "./names.ts";
 

@@ -1,5 +1,5 @@
 import { getSystemErrorName } from "node:util";
-import { MeshError } from "../../api/actor/errors.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
 
 const SENTENCES: Readonly<Record<string, string>> = {
   ENOSPC: "no space is left on the disk",

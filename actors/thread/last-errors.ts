@@ -5,7 +5,7 @@
  *
  * Any thread may write. The text is only for display, so a read that overlaps a write is not guarded against.
  */
-import type { LastError } from "../../coordination/registry/agent-health.ts";
+import type { LastError } from "../../base/coordination/registry/agent-health.ts";
 
 /** Bytes of UTF-8 that are kept of an error. */
 const MAX_ERROR_BYTES = 160;

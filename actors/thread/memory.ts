@@ -1,23 +1,30 @@
-import type { RestartType, Supervision, SupervisionPolicy } from "../../api/mesh/supervision.ts";
-import { waitGraphBytes, waitGraphSize } from "../../coordination/deadlocks/wait-edges.ts";
-import { WaitGraph } from "../../coordination/deadlocks/wait-graph.ts";
+import type {
+  RestartType,
+  Supervision,
+  SupervisionPolicy,
+} from "../../base/api/mesh/supervision.ts";
+import { waitGraphBytes, waitGraphSize } from "../../base/coordination/deadlocks/wait-edges.ts";
+import { WaitGraph } from "../../base/coordination/deadlocks/wait-graph.ts";
 import {
   createEstimateMemory,
   type EstimateMemory,
-} from "../../coordination/prediction/estimates.ts";
-import { type PredictorKind, predictorBytes } from "../../coordination/prediction/prediction.ts";
-import { VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
+} from "../../base/coordination/prediction/estimates.ts";
+import {
+  type PredictorKind,
+  predictorBytes,
+} from "../../base/coordination/prediction/prediction.ts";
+import { VACANT_SLOT } from "../../base/coordination/registry/agent-state.ts";
 import {
   createRegistry,
   type Registry,
   registryBytes,
   registryColumns,
-} from "../../coordination/registry/registry.ts";
+} from "../../base/coordination/registry/registry.ts";
 import {
   createRemoteSigns,
   type RemoteSigns,
   remoteSignsBytes,
-} from "../../coordination/registry/remote-signs.ts";
+} from "../../base/coordination/registry/remote-signs.ts";
 import {
   type ClusterSummaries,
   clusterSummariesBytes,
@@ -25,24 +32,26 @@ import {
   createSectorSummaries,
   type SectorSummaries,
   sectorSummariesBytes,
-} from "../../coordination/registry/summary-columns.ts";
-import { RouteMarks, routesBytes } from "../../coordination/routing/routes.ts";
+} from "../../base/coordination/registry/summary-columns.ts";
+import { RouteMarks, routesBytes } from "../../base/coordination/routing/routes.ts";
 import {
   createReportCounts,
   type ReportCounts,
   reportCountsBytes,
-} from "../../coordination/safeguards/report-counts.ts";
+} from "../../base/coordination/safeguards/report-counts.ts";
 import {
   type PlacedChild,
   placeIndices,
   sectorsOfWorker,
-} from "../../coordination/topology/placement.ts";
+} from "../../base/coordination/topology/placement.ts";
 import {
   createTopology,
   type Topology,
   type TopologyOptions,
-} from "../../coordination/topology/topology.ts";
-import { hasAgentAt } from "../../coordination/topology/tree.ts";
+} from "../../base/coordination/topology/topology.ts";
+import { hasAgentAt } from "../../base/coordination/topology/tree.ts";
+import { scratchFile } from "../../base/platform/files/scratch-file.ts";
+import type { TrustPlan } from "../../base/trust/lanes/trust-plan.ts";
 import { Custody, custodyBytes } from "../../mailbox/custody.ts";
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import {
@@ -64,8 +73,6 @@ import {
 } from "../../mailbox/overflow-memory.ts";
 import { OverflowStore } from "../../mailbox/overflow-store.ts";
 import { ShapeTable, shapesBytes } from "../../mailbox/values/shapes.ts";
-import { scratchFile } from "../../platform/files/scratch-file.ts";
-import type { TrustPlan } from "../../trust/lanes/trust-plan.ts";
 import { ChildNames, childNamesBytes } from "./child-names.ts";
 import type { AttemptPlan } from "./journal-attempts.ts";
 import { LastErrors, lastErrorsBytes } from "./last-errors.ts";
@@ -145,7 +152,7 @@ export interface MeshMemory {
   readonly lastErrors: SharedArrayBuffer;
   /** See `child-names.ts`. */
   readonly childNames: SharedArrayBuffer;
-  /** See `coordination/topology/member-table.ts`. Empty for a tree without live places. */
+  /** See `base/coordination/topology/member-table.ts`. Empty for a tree without live places. */
   readonly members: SharedArrayBuffer;
   /** By row: the time for which its agent has occupied its worker, ms (Float64). Unlike the registry, it is never stored. */
   readonly processorMs: SharedArrayBuffer;
@@ -155,7 +162,7 @@ export interface MeshMemory {
   readonly markedIn: SharedArrayBuffer;
   /** By row: the messages for it that the mesh's stop has dropped (Int32). */
   readonly droppedAtStop: SharedArrayBuffer;
-  /** By row: its worker's time for it in an operation, ms; 0 until measured. See `coordination/planning/worker-speed.ts`. */
+  /** By row: its worker's time for it in an operation, ms; 0 until measured. See `base/coordination/planning/worker-speed.ts`. */
   readonly workMs: SharedArrayBuffer;
   /** By thread: the bytes in use in a worker's heap, as of the last heartbeat period (Float64). */
   readonly heapBytes: SharedArrayBuffer;
@@ -170,9 +177,9 @@ export interface MeshMemory {
   readonly gates: SharedArrayBuffer;
   /** The holder of each role: see `actors/thread/role-table.ts`. */
   readonly roleTable: SharedArrayBuffer;
-  /** The targets that traffic is routed around: see `coordination/routing/routes.ts`. */
+  /** The targets that traffic is routed around: see `base/coordination/routing/routes.ts`. */
   readonly routes: SharedArrayBuffer;
-  /** Agents' self-reported timing: see `coordination/safeguards/report-counts.ts`. */
+  /** Agents' self-reported timing: see `base/coordination/safeguards/report-counts.ts`. */
   readonly reports: SharedArrayBuffer;
   /** By thread: the arrival predictor's state for its agents; empty for main. */
   readonly arrivals: readonly SharedArrayBuffer[];

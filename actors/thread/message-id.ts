@@ -2,10 +2,10 @@ import {
   addressOf,
   indexOfAddress,
   numericAddressOf,
-} from "../../coordination/topology/address.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
-import { isLiveRow } from "../../coordination/topology/tree.ts";
-import { formerSender } from "../../coordination/topology/tree-refs.ts";
+} from "../../base/coordination/topology/address.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
+import { isLiveRow } from "../../base/coordination/topology/tree.ts";
+import { formerSender } from "../../base/coordination/topology/tree-refs.ts";
 import type { TracedMessage } from "../../mailbox/message-trace.ts";
 import type { ThreadView } from "./memory.ts";
 

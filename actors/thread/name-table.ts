@@ -1,6 +1,10 @@
-import { MeshError } from "../../api/actor/errors.ts";
-import type { KindOutline } from "../../api/named/named-agents.ts";
-import { isNamedRow, namedRowsOf, type Topology } from "../../coordination/topology/topology.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { KindOutline } from "../../base/api/named/named-agents.ts";
+import {
+  isNamedRow,
+  namedRowsOf,
+  type Topology,
+} from "../../base/coordination/topology/topology.ts";
 import { fence } from "../../mailbox/fence.ts";
 import { FROZEN_NAMES_BYTES, FrozenNames } from "./frozen-names.ts";
 import { hashOf, MAX_NAME_BYTES, sectorOfHash } from "./names.ts";
@@ -38,7 +42,7 @@ export function nameTableBytes({ named, sectors, orchestrator }: Topology): numb
  */
 export class NameTable {
   readonly frozen: FrozenNames;
-  /** By row: its agent's tier, or for a coordinator whether a tier has risen. See `named/admission/call-tiers.ts`. */
+  /** By row: its agent's tier, or for a coordinator whether a tier has risen. See `features/named/admission/call-tiers.ts`. */
   readonly tiers: Uint8Array;
   readonly #topology: Topology;
   readonly #words: Int32Array;

@@ -1,5 +1,5 @@
 /** The names of named agents, `kind:key`, and their placement. */
-import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
 
 /** Longest key, bytes of UTF-8. */
 export const MAX_KEY_BYTES = 512;

@@ -1,13 +1,13 @@
-import type { Clock } from "../../api/actor/ports.ts";
-import { RemoteClocks } from "../../coordination/clocks/remote-clocks.ts";
-import { PRESENT, type PresenceCode } from "../../coordination/registry/presence.ts";
+import type { Clock } from "../../base/api/actor/ports.ts";
+import { RemoteClocks } from "../../base/coordination/clocks/remote-clocks.ts";
+import { PRESENT, type PresenceCode } from "../../base/coordination/registry/presence.ts";
 import {
   FLAG_LATENCY_REPORTED,
   FLAG_PROCESSING_MEASURED,
   type Registry,
-} from "../../coordination/registry/registry.ts";
-import type { RemoteSigns } from "../../coordination/registry/remote-signs.ts";
-import { wallOffsetMs } from "../../platform/clock.ts";
+} from "../../base/coordination/registry/registry.ts";
+import type { RemoteSigns } from "../../base/coordination/registry/remote-signs.ts";
+import { wallOffsetMs } from "../../base/platform/clock.ts";
 
 /** A larger reported queue depth is cut to this. */
 const MAX_QUEUE_DEPTH = 0xffff;

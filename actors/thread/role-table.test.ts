@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { createTopology } from "../../coordination/topology/topology.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
 import { RoleTable, roleTableBytes, VACANT } from "./role-table.ts";
 
 const topology = createTopology({ sectors: 2, clustersPerSector: 2, agentsPerCluster: 3 });

@@ -1,4 +1,4 @@
-import type { Topology } from "../../coordination/topology/topology.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
 
 /** The current holder and term of a coordinator or lead role. */
 export interface RoleHolder {

@@ -1,4 +1,4 @@
-import { UnsupportedValueError } from "../../api/actor/unsupported-value.ts";
+import { UnsupportedValueError } from "../../base/api/actor/unsupported-value.ts";
 import type { ValuePolicy } from "../../mailbox/values/value-rewriter.ts";
 
 /** How users' values are encoded: one that cannot be copied is refused with UnsupportedValueError. */

@@ -1,4 +1,4 @@
-import { mapWords, popCount } from "../../coordination/primitives/bitmap.ts";
+import { mapWords, popCount } from "../../base/coordination/primitives/bitmap.ts";
 import { fence } from "../../mailbox/fence.ts";
 
 /**

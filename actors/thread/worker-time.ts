@@ -1,5 +1,5 @@
-/** How long this node's workers need for an operation (`coordination/planning/worker-speed.ts`), from shared memory. */
-import { firstWorkMs } from "../../coordination/planning/worker-speed.ts";
+/** How long this node's workers need for an operation (`base/coordination/planning/worker-speed.ts`), from shared memory. */
+import { firstWorkMs } from "../../base/coordination/planning/worker-speed.ts";
 import {
   CONTROL_CONTENTION_F64,
   CONTROL_SEEN_SLOWDOWN_F64,

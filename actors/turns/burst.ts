@@ -1,7 +1,7 @@
-import { observeOutcome } from "../../coordination/registry/profile.ts";
-import { isNamedRow, sectorOf } from "../../coordination/topology/topology.ts";
+import { observeOutcome } from "../../base/coordination/registry/profile.ts";
+import { isNamedRow, sectorOf } from "../../base/coordination/topology/topology.ts";
+import { isThenable } from "../../base/platform/promises.ts";
 import { WorkClass } from "../../mailbox/run-queue.ts";
-import { isThenable } from "../../platform/promises.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
 import type { Checkpoints } from "../cell/checkpoints.ts";

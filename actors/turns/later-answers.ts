@@ -1,7 +1,7 @@
-import { describeError, summaryOf, thrownMessage } from "../../api/actor/error-details.ts";
-import type { Later, LaterOutcome } from "../../api/actor/later.ts";
-import { isRefusal, type RefusalError, reasonOf, refuse } from "../../api/actor/refusal.ts";
-import { asResult, isConflict, type Result } from "../../api/actor/result.ts";
+import { describeError, summaryOf, thrownMessage } from "../../base/api/actor/error-details.ts";
+import type { Later, LaterOutcome } from "../../base/api/actor/later.ts";
+import { isRefusal, type RefusalError, reasonOf, refuse } from "../../base/api/actor/refusal.ts";
+import { asResult, isConflict, type Result } from "../../base/api/actor/result.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../mailbox/frame.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { firstNameAt } from "../../mailbox/origin-id.ts";

@@ -1,6 +1,6 @@
 /** Whether an agent may run now. Every way to run a turn asks here. */
-import { isOver } from "../../coordination/registry/agent-state.ts";
-import { FROZEN_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
+import { isOver } from "../../base/coordination/registry/agent-state.ts";
+import { FROZEN_MARKS, RouteMark } from "../../base/coordination/routing/routes.ts";
 import { type AgentCell, needsGeneralPath } from "../cell/cell.ts";
 import type { ThreadView } from "../thread/memory.ts";
 

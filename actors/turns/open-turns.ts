@@ -1,5 +1,5 @@
+import { isThenable } from "../../base/platform/promises.ts";
 import { CONTROL_CURRENT, CONTROL_CYCLES } from "../../mailbox/layout.ts";
-import { isThenable } from "../../platform/promises.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import { Commit } from "../cell/commit.ts";
 import { watchSuspendedState } from "../cell/lost-changes.ts";

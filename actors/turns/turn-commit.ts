@@ -1,5 +1,5 @@
-import { thrownMessage } from "../../api/actor/error-details.ts";
-import type { Result } from "../../api/actor/result.ts";
+import { thrownMessage } from "../../base/api/actor/error-details.ts";
+import type { Result } from "../../base/api/actor/result.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../mailbox/frame.ts";
 import { declareTuple } from "../../mailbox/values/small-writer.ts";
 import type { AgentCell } from "../cell/cell.ts";

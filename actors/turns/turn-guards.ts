@@ -1,10 +1,10 @@
 /** Checks that can deny a waiting message its turn. */
 
-import { RouteMark } from "../../coordination/routing/routes.ts";
+import { RouteMark } from "../../base/coordination/routing/routes.ts";
+import { toDateMs } from "../../base/platform/dates.ts";
 import { FrameFlag, FrameKind, frameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
-import { toDateMs } from "../../platform/dates.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import { deadlineOf } from "../cell/current-message.ts";
 import type { Hooks } from "../hooks.ts";

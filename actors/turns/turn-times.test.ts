@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { ActorContext } from "../../api/actor/context.ts";
+import type { ActorContext } from "../../base/api/actor/context.ts";
 import { twoThreads } from "../../test/support/two-threads.ts";
 
 const BRIEF = { ms: 0.001 };

@@ -1,4 +1,4 @@
-import { grownTo } from "../../coordination/primitives/columns.ts";
+import { grownTo } from "../../base/coordination/primitives/columns.ts";
 import type { Hooks } from "../hooks.ts";
 
 /** An act is three numbers in the list: its operation's slot, its agent, and when it returned. */

@@ -1,4 +1,4 @@
-import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
+import { type Behavior, defineAgent } from "../../base/api/actor/behavior.ts";
 import acting, { type ActMessage, type ActState } from "./agent-act.ts";
 
 /** About what a small handler takes on a Raspberry Pi, ms. */

@@ -1,5 +1,5 @@
-import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import { ready } from "../../api/actor/result.ts";
+import { type Behavior, defineAgent } from "../../base/api/actor/behavior.ts";
+import { ready } from "../../base/api/actor/result.ts";
 
 /** `round` is the payload of a cascade. `report` asks how late the agent acted in that round, ms. */
 export interface ActMessage {

@@ -1,5 +1,5 @@
-import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import { ready } from "../../api/actor/result.ts";
+import { type Behavior, defineAgent } from "../../base/api/actor/behavior.ts";
+import { ready } from "../../base/api/actor/result.ts";
 
 /**
  * `join` makes the agent a member of `lead`. After `inMs`, it gets `start`, and from then on `due` in each period, at

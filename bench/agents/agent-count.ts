@@ -1,5 +1,5 @@
-import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import { conflict, ready } from "../../api/actor/result.ts";
+import { type Behavior, defineAgent } from "../../base/api/actor/behavior.ts";
+import { conflict, ready } from "../../base/api/actor/result.ts";
 
 /**
  * `tick` counts. `expect` answers CONFLICT unless the count matches. `crash` throws, which resets the count. `end`

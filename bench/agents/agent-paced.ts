@@ -1,5 +1,5 @@
-import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import { ready } from "../../api/actor/result.ts";
+import { type Behavior, defineAgent } from "../../base/api/actor/behavior.ts";
+import { ready } from "../../base/api/actor/result.ts";
 
 /** Work times range from 0 to `spreadMs`, evenly by agent index. */
 export interface PacedMessage {

@@ -1,7 +1,7 @@
-import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import type { ActorContext } from "../../api/actor/context.ts";
-import { ready } from "../../api/actor/result.ts";
-import { shrinkHeap } from "../../platform/heap.ts";
+import { type Behavior, defineAgent } from "../../base/api/actor/behavior.ts";
+import type { ActorContext } from "../../base/api/actor/context.ts";
+import { ready } from "../../base/api/actor/result.ts";
+import { shrinkHeap } from "../../base/platform/heap.ts";
 
 /** The valves of one gateway. */
 export const VALVES = 29;

@@ -1,5 +1,5 @@
-import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import { ready } from "../../api/actor/result.ts";
+import { type Behavior, defineAgent } from "../../base/api/actor/behavior.ts";
+import { ready } from "../../base/api/actor/result.ts";
 import { nowMs } from "../harness/threads.ts";
 
 /** Spawn and greet children, report how many were greeted, or collect garbage first and then report. */

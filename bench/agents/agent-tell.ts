@@ -1,9 +1,9 @@
 import { setImmediate as yieldToThread } from "node:timers/promises";
 import { getHeapStatistics } from "node:v8";
-import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import type { ActorContext } from "../../api/actor/context.ts";
-import type { ActorRef } from "../../api/actor/ref.ts";
-import { ready } from "../../api/actor/result.ts";
+import { type Behavior, defineAgent } from "../../base/api/actor/behavior.ts";
+import type { ActorContext } from "../../base/api/actor/context.ts";
+import type { ActorRef } from "../../base/api/actor/ref.ts";
+import { ready } from "../../base/api/actor/result.ts";
 import { nowMs } from "../harness/threads.ts";
 import type { ExchangeSize } from "../messages/exchange.ts";
 import {

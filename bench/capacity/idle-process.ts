@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { TopologyOptions } from "../../coordination/topology/topology.ts";
+import type { TopologyOptions } from "../../base/coordination/topology/topology.ts";
 import { startMesh } from "../harness/mesh.ts";
 import { answer, question } from "../harness/processes.ts";
 import { coresOf, usedBy } from "../harness/used.ts";

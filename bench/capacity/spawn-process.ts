@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ActorRef } from "../../api/actor/ref.ts";
+import type { ActorRef } from "../../base/api/actor/ref.ts";
 import type { SpawnerMessage, SpawnerReport } from "../agents/agent-spawner.ts";
 import { startMesh } from "../harness/mesh.ts";
 import { answer, question } from "../harness/processes.ts";

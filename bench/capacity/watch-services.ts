@@ -10,7 +10,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { loaderFlags, packageUrl } from "../../platform/package-files.ts";
+import { loaderFlags, packageUrl } from "../../base/platform/package-files.ts";
 import { type Bench, type Contestant, parameter } from "../harness/harness.ts";
 import { usageOf } from "../harness/process-usage.ts";
 import { withDirectory } from "./directory.ts";

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { jsonSchema } from "ai";
-import { addMessage, defineChat, type RespondOptions } from "../../ai/index.ts";
+import { addMessage, defineChat, type RespondOptions } from "../../features/ai/index.ts";
 import type { Kind } from "../../index.ts";
 
 /** Longer than a watch's round trip, so that each token is an update of its own, ms. */

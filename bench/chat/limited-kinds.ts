@@ -1,5 +1,5 @@
 import { createOpenAI } from "@ai-sdk/openai";
-import { defineChat } from "../../ai/index.ts";
+import { defineChat } from "../../features/ai/index.ts";
 import type { Kind } from "../../index.ts";
 
 /** Asks the endpoint whose URL is the body of the request. */

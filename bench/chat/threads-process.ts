@@ -1,6 +1,6 @@
 // Sends a message to many chats at once, in a fresh process, and answers with the time until all are answered, ms.
 import assert from "node:assert/strict";
-import type { ChatView } from "../../ai/index.ts";
+import type { ChatView } from "../../features/ai/index.ts";
 import { createMesh, type Watch } from "../../index.ts";
 import { answer, question } from "../harness/processes.ts";
 import { moduleUrl } from "../harness/threads.ts";

@@ -1,6 +1,6 @@
 // The clients of a bench. They report when all have connected, and whenever all have got an event or a change.
 import assert from "node:assert/strict";
-import { connectMesh } from "../../client/node.ts";
+import { connectMesh } from "../../features/client/node.ts";
 import { question } from "../harness/processes.ts";
 import type { ClientsQuestion } from "./server-process.ts";
 

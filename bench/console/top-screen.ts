@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
-import { loaderFlags, packageUrl } from "../../platform/package-files.ts";
+import { loaderFlags, packageUrl } from "../../base/platform/package-files.ts";
 import { moduleUrl } from "../harness/threads.ts";
 
 const BIN = fileURLToPath(packageUrl("runtime/index.js"));

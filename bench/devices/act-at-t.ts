@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
+import { seededRandom, systemClock, wallNowMs } from "../../base/platform/clock.ts";
 import { createMesh, serveMesh } from "../../index.ts";
-import { seededRandom, systemClock, wallNowMs } from "../../platform/clock.ts";
 import { type Bench, type Measured, parameter, percentile } from "../harness/harness.ts";
 import { reply, startProcess } from "../harness/processes.ts";
 import type { Act, LampsQuestion, LampsReport } from "./lamps-process.ts";

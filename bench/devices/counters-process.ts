@@ -1,6 +1,6 @@
 // Gateways of the real client, so that its back-off, tickets and signatures are part of the measurement. Each agent
 // counts the calls that it has run. The process answers once all have joined.
-import { createGateway } from "../../client/node.ts";
+import { createGateway } from "../../features/client/node.ts";
 import { question } from "../harness/processes.ts";
 
 /** The gateways to open. The agents of one have the keys `GATEWAY-0` and `GATEWAY-1`. */

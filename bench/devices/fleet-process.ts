@@ -9,10 +9,10 @@ import {
   type MessageFrame,
   PROTOCOL_VERSION,
   proofText,
-} from "../../api/protocol/frames.ts";
-import { encodeHeartbeat } from "../../api/protocol/heartbeat.ts";
-import { systemClock } from "../../platform/clock.ts";
-import { seedSigner } from "../../trust/crypto/signatures.ts";
+} from "../../base/api/protocol/frames.ts";
+import { encodeHeartbeat } from "../../base/api/protocol/heartbeat.ts";
+import { systemClock } from "../../base/platform/clock.ts";
+import { seedSigner } from "../../base/trust/crypto/signatures.ts";
 import { question } from "../harness/processes.ts";
 
 /** What the fleet does. */

@@ -1,7 +1,7 @@
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
-import { loaderFlags } from "../../platform/package-files.ts";
+import { loaderFlags } from "../../base/platform/package-files.ts";
 import { moduleUrl } from "../harness/threads.ts";
 import type { FleetOptions } from "./fleet-process.ts";
 

@@ -1,5 +1,5 @@
 // Clients with wrong clocks, each on its own connection. They note when they act by the host's monotonic clock.
-import { joinMesh } from "../../client/node.ts";
+import { joinMesh } from "../../features/client/node.ts";
 import { question } from "../harness/processes.ts";
 
 /** One client. */

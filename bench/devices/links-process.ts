@@ -1,7 +1,7 @@
 // Network links on loopback: one TCP port for each, which delays the bytes in both directions and keeps their order.
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import { seededRandom } from "../../platform/clock.ts";
+import { seededRandom } from "../../base/platform/clock.ts";
 import { question } from "../harness/processes.ts";
 
 /** The links to open. The answer is their ports. */

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { hashOf } from "../../actors/thread/names.ts";
-import { joinMesh } from "../../client/node.ts";
+import { joinMesh } from "../../features/client/node.ts";
 import { question } from "../harness/processes.ts";
 
 /** One device, and the port of its link. */

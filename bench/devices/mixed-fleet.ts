@@ -1,7 +1,7 @@
 import type { ChildProcess } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
+import { systemClock, wallNowMs } from "../../base/platform/clock.ts";
 import { createMesh, type Mesh, serveMesh } from "../../index.ts";
-import { systemClock, wallNowMs } from "../../platform/clock.ts";
 import { type Bench, type Measured, parameter } from "../harness/harness.ts";
 import { reply, startProcess } from "../harness/processes.ts";
 import type { LinksQuestion } from "./links-process.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { HeaderAt } from "../../api/protocol/heartbeat.ts";
+import { HeaderAt } from "../../base/api/protocol/heartbeat.ts";
 import { answer, question } from "../harness/processes.ts";
 import { withFleet } from "./fleet.ts";
 import type { FleetOptions } from "./fleet-process.ts";

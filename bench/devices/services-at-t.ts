@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
+import { systemClock, wallNowMs } from "../../base/platform/clock.ts";
 import { createMesh } from "../../index.ts";
-import { systemClock, wallNowMs } from "../../platform/clock.ts";
 import { type Bench, type Measured, parameter, percentile } from "../harness/harness.ts";
 import { reply, startProcess } from "../harness/processes.ts";
 import type { LinksQuestion } from "./links-process.ts";

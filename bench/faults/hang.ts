@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ActorRef } from "../../api/actor/ref.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { ActorRef } from "../../base/api/actor/ref.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import type { HangMessage } from "../agents/agent-hang.ts";
 import {
   type Bench,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { ActorRef } from "../../api/actor/ref.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { ActorRef } from "../../base/api/actor/ref.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import type { CountMessage } from "../agents/agent-count.ts";
 import { type Bench, type Measured, parameter } from "../harness/harness.ts";
 import { startMesh } from "../harness/mesh.ts";

@@ -1,6 +1,6 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { loaderFlags } from "../../platform/package-files.ts";
+import { loaderFlags } from "../../base/platform/package-files.ts";
 import { moduleUrl } from "./threads.ts";
 
 const LIMIT_MS = 240_000;

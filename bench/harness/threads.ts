@@ -1,6 +1,6 @@
 import { posix } from "node:path";
 import { type Transferable, Worker } from "node:worker_threads";
-import { codeUrl, loaderFlags, runsFromSource } from "../../platform/package-files.ts";
+import { codeUrl, loaderFlags, runsFromSource } from "../../base/platform/package-files.ts";
 
 /** URL of a module below `bench/`, named without its extension. */
 export function moduleUrl(name: string): URL {

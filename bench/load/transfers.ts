@@ -4,7 +4,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "undici";
-import { connectMesh } from "../../client/index.ts";
+import { connectMesh } from "../../features/client/index.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../../test/support/postgres-server.ts";
 import { withDirectory } from "../capacity/directory.ts";
 import { argument, type Bench, type Measured, parameter } from "../harness/harness.ts";

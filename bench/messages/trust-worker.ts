@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { parentPort, workerData } from "node:worker_threads";
-import { placeIndices } from "../../coordination/topology/placement.ts";
-import { createTopology, type TopologyOptions } from "../../coordination/topology/topology.ts";
+import { placeIndices } from "../../base/coordination/topology/placement.ts";
+import { createTopology, type TopologyOptions } from "../../base/coordination/topology/topology.ts";
+import { ThreadTrust } from "../../base/trust/lanes/thread-trust.ts";
+import type { Session, TrustPlan } from "../../base/trust/lanes/trust-plan.ts";
 import {
   FRAME_BYTES,
   FRAME_CREATED_F64,
@@ -15,8 +17,6 @@ import {
 } from "../../mailbox/frame.ts";
 import { type LaneSizes, Lanes, type OutLane } from "../../mailbox/lanes.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import { ThreadTrust } from "../../trust/lanes/thread-trust.ts";
-import type { Session, TrustPlan } from "../../trust/lanes/trust-plan.ts";
 import { nowMs } from "../harness/threads.ts";
 import type { ExchangeData } from "./exchange.ts";
 

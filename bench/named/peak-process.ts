@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { connectMesh } from "../../client/node.ts";
+import { connectMesh } from "../../features/client/node.ts";
 import { attachMesh, createMesh } from "../../index.ts";
 import { peakRssBytes } from "../harness/peak-memory.ts";
 import { answer, askProcess, question } from "../harness/processes.ts";

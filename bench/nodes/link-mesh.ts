@@ -1,7 +1,7 @@
-import type { FrameTransport } from "../../api/mesh/node-api.ts";
-import type { TopologyOptions } from "../../coordination/topology/topology.ts";
+import type { FrameTransport } from "../../base/api/mesh/node-api.ts";
+import type { TopologyOptions } from "../../base/coordination/topology/topology.ts";
+import type { TrustLevel } from "../../base/trust/lanes/trust-plan.ts";
 import type { Mesh } from "../../index.ts";
-import type { TrustLevel } from "../../trust/lanes/trust-plan.ts";
 import { startMesh } from "../harness/mesh.ts";
 
 /** One of two nodes. */

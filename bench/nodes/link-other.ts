@@ -1,6 +1,6 @@
 import { fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { loaderFlags } from "../../platform/package-files.ts";
+import { loaderFlags } from "../../base/platform/package-files.ts";
 import { moduleUrl } from "../harness/threads.ts";
 import type { LinkQuestion } from "./link-process.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { connect } from "@nats-io/transport-node";
-import type { ActorRef } from "../../api/actor/ref.ts";
+import type { ActorRef } from "../../base/api/actor/ref.ts";
 import { NatsServer } from "../../test/support/nats-server.ts";
 import type { TellFigures, TellOrder } from "../agents/agent-tell.ts";
 import { type Bench, type Measured, type Metric, parameter } from "../harness/harness.ts";

@@ -1,4 +1,4 @@
-import { createPredictor, type PredictorKind } from "../../coordination/index.ts";
+import { createPredictor, type PredictorKind } from "../../base/coordination/index.ts";
 import { random } from "../harness/random.ts";
 import type { Stream } from "./arrival-traces.ts";
 

@@ -2,8 +2,12 @@ import assert from "node:assert/strict";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { createPredictor, PREDICTOR_KINDS, type PredictorKind } from "../../coordination/index.ts";
-import { packageUrl } from "../../platform/package-files.ts";
+import {
+  createPredictor,
+  PREDICTOR_KINDS,
+  type PredictorKind,
+} from "../../base/coordination/index.ts";
+import { packageUrl } from "../../base/platform/package-files.ts";
 import { shippedDirectory } from "../../testing/demo/traces.ts";
 import {
   argument,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { joinMesh } from "../../client/node.ts";
+import { joinMesh } from "../../features/client/node.ts";
 import { createMesh, type MeshWithKinds, serveMesh } from "../../index.ts";
 import { type Bench, type Measured, type Metric, median, parameter } from "../harness/harness.ts";
 

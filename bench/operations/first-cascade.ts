@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { loaderFlags, packageUrl } from "../../platform/package-files.ts";
+import { loaderFlags, packageUrl } from "../../base/platform/package-files.ts";
 import type { TraceActs } from "../../testing/demo/trace-agent.ts";
 import { withDirectory } from "../capacity/directory.ts";
 import { type Bench, type Contestant, median, parameter } from "../harness/harness.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { packageUrl } from "../../platform/package-files.ts";
+import { packageUrl } from "../../base/platform/package-files.ts";
 import type { Contestant } from "../harness/harness.ts";
 
 const LIMIT_MS = 240_000;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { openSqlite } from "../../platform/databases/sqlite.ts";
+import { openSqlite } from "../../base/platform/databases/sqlite.ts";
 import { withDirectory } from "../capacity/directory.ts";
 
 /** Changes a second of `counters` rows, with one synced transaction for each, in the mode that is fastest for that. */

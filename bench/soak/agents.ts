@@ -1,7 +1,7 @@
 // The fixed agents of the soak benchmarks.
 import { getHeapSpaceStatistics } from "node:v8";
+import { usedHeapBytes } from "../../base/platform/heap.ts";
 import { type Behavior, conflict, defineAgent, later, ready, refuse } from "../../index.ts";
-import { usedHeapBytes } from "../../platform/heap.ts";
 import { collectAsAfterPause } from "../agents/agent-plant.ts";
 
 /** What a meter is told to do. `relay` waits for a device that never replies. */

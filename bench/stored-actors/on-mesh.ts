@@ -1,6 +1,6 @@
 /** The mesh as a contestant, by each of its two ways in. */
 import { fileURLToPath } from "node:url";
-import { connectMesh } from "../../client/node.ts";
+import { connectMesh } from "../../features/client/node.ts";
 import { freePort } from "../../test/support/nats-server.ts";
 import { moduleUrl } from "../harness/threads.ts";
 import { type Client, postClient, type System, whenStarted } from "./contestant.ts";

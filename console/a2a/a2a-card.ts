@@ -3,14 +3,14 @@
  * (the agents' capabilities) and load figures require the token.
  */
 
-import type { TaskForecast, Tasks } from "../../api/mesh/task-api.ts";
+import type { TaskForecast, Tasks } from "../../base/api/mesh/task-api.ts";
 import {
   type CardImpedance,
   IMPEDANCE_URI,
   type Impedance,
-} from "../../platform/a2a/a2a-impedance.ts";
-import type { AgentCard } from "../../platform/a2a/a2a-sdk.ts";
-import { packageVersion } from "../../platform/version.ts";
+} from "../../base/platform/a2a/a2a-impedance.ts";
+import type { AgentCard } from "../../base/platform/a2a/a2a-sdk.ts";
+import { packageVersion } from "../../base/platform/version.ts";
 import { formatNumber } from "../terminal/format.ts";
 
 /** Agents accept and return text and JSON. */

@@ -7,11 +7,15 @@
  * WHERE is what `delegate` takes as `--to`: an address, an impedance class or a capability.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { Tasks } from "../../api/mesh/task-api.ts";
-import { setNewest } from "../../coordination/primitives/bounded-map.ts";
-import { attempt, parseJson } from "../../coordination/primitives/values.ts";
-import { type A2aServerSdk, type AgentCard, loadA2aServer } from "../../platform/a2a/a2a-sdk.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { Tasks } from "../../base/api/mesh/task-api.ts";
+import { setNewest } from "../../base/coordination/primitives/bounded-map.ts";
+import { attempt, parseJson } from "../../base/coordination/primitives/values.ts";
+import {
+  type A2aServerSdk,
+  type AgentCard,
+  loadA2aServer,
+} from "../../base/platform/a2a/a2a-sdk.ts";
 import type { Command } from "../command/command.ts";
 import { HttpError, openStream, sendJson } from "../http/http-answer.ts";
 import { checkDepth, consoleBody } from "../http/http-arguments.ts";

@@ -1,7 +1,7 @@
 /** Implements the A2A operations for one request, for any protocol version. */
 
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { IMPEDANCE_URI } from "../../platform/a2a/a2a-impedance.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import { IMPEDANCE_URI } from "../../base/platform/a2a/a2a-impedance.ts";
 import type {
   A2ARequestHandler,
   A2aServerSdk,
@@ -9,7 +9,7 @@ import type {
   Message,
   SendMessageRequest,
   ServerCallContext,
-} from "../../platform/a2a/a2a-sdk.ts";
+} from "../../base/platform/a2a/a2a-sdk.ts";
 import type { CommandWatch } from "../command/command.ts";
 import { HttpError } from "../http/http-answer.ts";
 import { RefusedError } from "../operator/role.ts";

@@ -1,8 +1,8 @@
 /** A task as A2A clients see it. Its updates go to all subscribers, in order, until it ends. */
 import { randomUUID } from "node:crypto";
 import { EventEmitter, once } from "node:events";
-import { IMPEDANCE_URI, type TaskOutcome } from "../../platform/a2a/a2a-impedance.ts";
-import { partsOf } from "../../platform/a2a/a2a-parts.ts";
+import { IMPEDANCE_URI, type TaskOutcome } from "../../base/platform/a2a/a2a-impedance.ts";
+import { partsOf } from "../../base/platform/a2a/a2a-parts.ts";
 import {
   type Message,
   type Part,
@@ -10,7 +10,7 @@ import {
   type StreamResponse,
   TASK_STATE,
   type Task,
-} from "../../platform/a2a/a2a-sdk.ts";
+} from "../../base/platform/a2a/a2a-sdk.ts";
 
 type TaskState = (typeof TASK_STATE)[keyof typeof TASK_STATE];
 

@@ -1,6 +1,6 @@
 import { assert, test } from "vitest";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { type Message, ROLE, TASK_STATE } from "../../platform/a2a/a2a-sdk.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import { type Message, ROLE, TASK_STATE } from "../../base/platform/a2a/a2a-sdk.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { COMMANDS } from "../cli/commands.ts";
 import { Authorizer } from "../operator/authorizer.ts";

@@ -6,11 +6,15 @@
  * TRANSIT fails it. While a person is being asked, the task is in the input-required state.
  */
 
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { DelegationResult } from "../../api/mesh/operation-api.ts";
-import type { InboxItem } from "../../api/services/conflict-api.ts";
-import { partsOf, textIn, valueIn } from "../../platform/a2a/a2a-parts.ts";
-import { type ListTasksRequest, type Message, TASK_STATE } from "../../platform/a2a/a2a-sdk.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { DelegationResult } from "../../base/api/mesh/operation-api.ts";
+import type { InboxItem } from "../../base/api/services/conflict-api.ts";
+import { partsOf, textIn, valueIn } from "../../base/platform/a2a/a2a-parts.ts";
+import {
+  type ListTasksRequest,
+  type Message,
+  TASK_STATE,
+} from "../../base/platform/a2a/a2a-sdk.ts";
 import { type Command, type CommandWatch, checkArguments } from "../command/command.ts";
 import { meshCommandNamed, runOnMesh } from "../command/line.ts";
 import { busy } from "../http/http-answer.ts";

@@ -1,15 +1,15 @@
 /** Commands about agents: inspect, agents, restart, kill. */
 
-import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
-import type { AgentListFilter } from "../../api/mesh/inspection-api.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { kindOfName } from "../../api/named/name.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+import { InvalidOptionError, MeshError } from "../../base/api/actor/errors.ts";
+import type { AgentListFilter } from "../../base/api/mesh/inspection-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import { kindOfName } from "../../base/api/named/name.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import {
   IMPEDANCE_CLASSES,
   type ImpedanceClass,
-} from "../../coordination/topology/impedance-class.ts";
-import { wallClock } from "../../platform/clock.ts";
+} from "../../base/coordination/topology/impedance-class.ts";
+import { wallClock } from "../../base/platform/clock.ts";
 import { type BlastRadius, workersOf } from "../command/blast-radius.ts";
 import { type MeshCommand, meshCommand, type Parameter } from "../command/command.ts";
 import { isNameIn } from "../command/named-call.ts";

@@ -1,11 +1,11 @@
 /** `ask`: asks one agent, or asks a sample of agents and groups their answers by value. */
 
-import type { Answer } from "../../api/actor/result.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { AgentSelection, AskGroups, AskSelection } from "../../api/mesh/operation-api.ts";
-import { kindOfName } from "../../api/named/name.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { systemClock } from "../../platform/clock.ts";
+import type { Answer } from "../../base/api/actor/result.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { AgentSelection, AskGroups, AskSelection } from "../../base/api/mesh/operation-api.ts";
+import { kindOfName } from "../../base/api/named/name.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { systemClock } from "../../base/platform/clock.ts";
 import { withProgress } from "../command/agent-progress.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { packageUrl } from "../../platform/package-files.ts";
+import { packageUrl } from "../../base/platform/package-files.ts";
 import { type FrontEndCommand, frontEndCommand } from "../command/command.ts";
 import type { FrontEnd } from "../command/front-end.ts";
 import { onStopSignals } from "../command/stop-signals.ts";

@@ -1,23 +1,23 @@
-import { UnknownActorError } from "../../api/actor/errors.ts";
+import { UnknownActorError } from "../../base/api/actor/errors.ts";
 import type {
   ConflictFilter,
   ConflictHistory,
   RecordedConflict,
   Verification,
-} from "../../api/services/conflict-api.ts";
-import type { ConflictLog } from "../../api/services/conflict-log.ts";
+} from "../../base/api/services/conflict-api.ts";
+import type { ConflictLog } from "../../base/api/services/conflict-log.ts";
 import {
   CONFLICT_TYPES,
   type ConflictPriority,
   RESOLUTION_METHODS,
-} from "../../coordination/conflicts/conflict.ts";
+} from "../../base/coordination/conflicts/conflict.ts";
 import {
   CONFLICT_STATES,
   type ConflictRecord,
   type Resolution,
-} from "../../coordination/conflicts/conflict-entry.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { expectedAgent, isTreeSelection } from "../../coordination/topology/address.ts";
+} from "../../base/coordination/conflicts/conflict-entry.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { expectedAgent, isTreeSelection } from "../../base/coordination/topology/address.ts";
 import { type Arguments, briefly, type MeshCommand, meshCommand } from "../command/command.ts";
 import { messageOf } from "../command/message.ts";
 import {

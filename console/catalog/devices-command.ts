@@ -1,7 +1,7 @@
 /** `devices`: lists the devices that have enrolled, and revokes, rotates and forgets their keys. */
 
-import { UnknownActorError } from "../../api/actor/errors.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { UnknownActorError } from "../../base/api/actor/errors.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import type {
   DeviceEndpointStatus,
   DeviceKey,
@@ -9,9 +9,9 @@ import type {
   MqttDeviceStatus,
   OnlineDevice,
   Tags,
-} from "../../api/named/device-access.ts";
-import { hasMembers } from "../../api/named/devices.ts";
-import { kindOfName } from "../../api/named/name.ts";
+} from "../../base/api/named/device-access.ts";
+import { hasMembers } from "../../base/api/named/devices.ts";
+import { kindOfName } from "../../base/api/named/name.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { addressArgument, choiceArgument, countOption, textOption } from "../command/parameters.ts";
 import { text } from "../command/values.ts";

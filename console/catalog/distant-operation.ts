@@ -1,7 +1,10 @@
 /** How long a command waits for its operation: a script until the end, and a person's prompt only if T is near. */
-import { type ArrivalTime, readArrivalTime } from "../../coordination/planning/arrival-time.ts";
-import { wallClock } from "../../platform/clock.ts";
-import { withinMs } from "../../platform/promises.ts";
+import {
+  type ArrivalTime,
+  readArrivalTime,
+} from "../../base/coordination/planning/arrival-time.ts";
+import { wallClock } from "../../base/platform/clock.ts";
+import { withinMs } from "../../base/platform/promises.ts";
 import type { MeshSession } from "../command/command.ts";
 import type { Scheduled } from "../reports/open-operations.ts";
 

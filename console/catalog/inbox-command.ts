@@ -1,7 +1,7 @@
 /** `inbox`: lists and decides the approvals and questions that wait for a person. */
 
-import type { HumanInbox, InboxItem } from "../../api/services/conflict-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+import type { HumanInbox, InboxItem } from "../../base/api/services/conflict-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
   choiceArgument,

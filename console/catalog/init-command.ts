@@ -1,8 +1,8 @@
 /** `init`: writes the project of the getting-started guide. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
-import { MIN_NODE } from "../../platform/node-version.ts";
-import { packageUrl } from "../../platform/package-files.ts";
+import { MIN_NODE } from "../../base/platform/node-version.ts";
+import { packageUrl } from "../../base/platform/package-files.ts";
 import { type FrontEndCommand, frontEndCommand } from "../command/command.ts";
 import { flagOption } from "../command/parameters.ts";
 import { text } from "../command/values.ts";

@@ -1,11 +1,11 @@
 /** Commands that send untimed messages: tell, broadcast. */
 
-import type { Receipt, ReceiptStatus } from "../../api/actor/receipt.ts";
-import type { BroadcastResult } from "../../api/mesh/broadcast-api.ts";
-import type { AllProgress } from "../../api/named/all.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { withinMs } from "../../platform/promises.ts";
-import { unlessAborted } from "../../platform/until-aborted.ts";
+import type { Receipt, ReceiptStatus } from "../../base/api/actor/receipt.ts";
+import type { BroadcastResult } from "../../base/api/mesh/broadcast-api.ts";
+import type { AllProgress } from "../../base/api/named/all.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { withinMs } from "../../base/platform/promises.ts";
+import { unlessAborted } from "../../base/platform/until-aborted.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
   MESSAGE_OR_CALL,

@@ -1,11 +1,11 @@
 /** Commands that coordinate agents: forecast, scatter, cascade. */
 
 import { randomBytes } from "node:crypto";
-import { VERBS } from "../../api/actor/message.ts";
-import type { Forecast, Operation, OperationProgress } from "../../api/mesh/operation-api.ts";
-import { QUORUM_BASES } from "../../coordination/planning/quorum.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { systemClock } from "../../platform/clock.ts";
+import { VERBS } from "../../base/api/actor/message.ts";
+import type { Forecast, Operation, OperationProgress } from "../../base/api/mesh/operation-api.ts";
+import { QUORUM_BASES } from "../../base/coordination/planning/quorum.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { systemClock } from "../../base/platform/clock.ts";
 import {
   type Arguments,
   type MeshCommand,

@@ -1,7 +1,7 @@
 /** `operations`: lists and cancels the operations that wait for their T or run, and resets a schedule. */
-import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { CancelResult } from "../../api/mesh/operation-api.ts";
+import { InvalidOptionError, MeshError } from "../../base/api/actor/errors.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { CancelResult } from "../../base/api/mesh/operation-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choiceArgument, textArgument } from "../command/parameters.ts";
 import { describeT } from "../reports/open-operations.ts";

@@ -1,7 +1,7 @@
 /** `operators`: manages the operators who may log in, and their credentials. */
 
-import { MeshError } from "../../api/actor/errors.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import {
   type CommandWatch,
   type MeshCommand,

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join, relative, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
-import { packageUrl } from "../../platform/package-files.ts";
+import { packageUrl } from "../../base/platform/package-files.ts";
 
 /** A git or tarball URL, or GitHub's `owner/repository`. Version ranges and tags do not match. */
 const REMOTE_SOURCE = /^(?:git[+:@]|https?:|github:|gitlab:|bitbucket:|[\w-][\w.-]*\/)/;

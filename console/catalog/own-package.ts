@@ -3,8 +3,8 @@ import { spawnSync } from "node:child_process";
 import { lstatSync, mkdirSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { packageUrl } from "../../platform/package-files.ts";
-import { packageVersion } from "../../platform/version.ts";
+import { packageUrl } from "../../base/platform/package-files.ts";
+import { packageVersion } from "../../base/platform/version.ts";
 
 const IS_WINDOWS = process.platform === "win32";
 

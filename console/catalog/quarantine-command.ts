@@ -5,8 +5,8 @@ import type {
   QuarantinedData,
   QuarantinedItem,
   Release,
-} from "../../api/services/conflict-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+} from "../../base/api/services/conflict-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
   choiceArgument,

@@ -1,15 +1,15 @@
 /** Commands that give work to the best-suited agents: delegate, pipeline. */
 
-import { ready } from "../../api/actor/result.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { ready } from "../../base/api/actor/result.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import type {
   DelegationResult,
   PipelineResult,
   PipelineStage,
-} from "../../api/mesh/operation-api.ts";
-import { type Call, isCall, resultOf } from "../../api/named/call.ts";
-import type { KindOutline } from "../../api/named/named-agents.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+} from "../../base/api/mesh/operation-api.ts";
+import { type Call, isCall, resultOf } from "../../base/api/named/call.ts";
+import type { KindOutline } from "../../base/api/named/named-agents.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
   MESSAGE,

@@ -1,7 +1,7 @@
 /** `threats`: lists detected attacks and the mesh's responses, and lifts them. */
 
 import { resolve } from "node:path";
-import type { Threat, ThreatStatus, Threats } from "../../api/services/threat-api.ts";
+import type { Threat, ThreatStatus, Threats } from "../../base/api/services/threat-api.ts";
 import { type MeshCommand, type MeshSession, meshCommand } from "../command/command.ts";
 import {
   choiceArgument,

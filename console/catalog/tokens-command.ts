@@ -1,8 +1,8 @@
 /** `tokens`: issues, narrows and shows short-lived capability tokens for calling guarded actions. */
 
-import type { ReadToken, Trust } from "../../api/services/trust-api.ts";
-import { MAX_TOKEN_NAMES, TOKEN_LIFETIME_MS } from "../../api/services/trust-types.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+import type { ReadToken, Trust } from "../../base/api/services/trust-api.ts";
+import { MAX_TOKEN_NAMES, TOKEN_LIFETIME_MS } from "../../base/api/services/trust-types.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
   addressArgument,

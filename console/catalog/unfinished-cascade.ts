@@ -1,13 +1,13 @@
 /** The last cascade of any console that has left agents out, for `cascade --resume`. */
-import { MeshError } from "../../api/actor/errors.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import type {
   AgentOutcome,
   CascadeResult,
   GatherResult,
   ResumeOptions,
-} from "../../api/mesh/operation-api.ts";
-import type { LatestOperation } from "../../api/services/live-api.ts";
+} from "../../base/api/mesh/operation-api.ts";
+import type { LatestOperation } from "../../base/api/services/live-api.ts";
 import {
   type OperationDocument,
   type OperationHead,

@@ -1,7 +1,7 @@
 /** Sends the console's requests to a language model through the LLM adapter. */
 import { setTimeout as delay } from "node:timers/promises";
-import { type LlmAnswer, LlmError, type LlmMessage } from "../../api/mesh/llm-api.ts";
-import { systemClock } from "../../platform/clock.ts";
+import { type LlmAnswer, LlmError, type LlmMessage } from "../../base/api/mesh/llm-api.ts";
+import { systemClock } from "../../base/platform/clock.ts";
 import type { LanguageModel } from "../command/front-end.ts";
 import { LanguageModelError } from "../grammar/language-model.ts";
 import { errorMessageOf } from "../terminal/exit.ts";
@@ -22,9 +22,9 @@ export async function askModel(
 ): Promise<LlmAnswer> {
   // Loaded on demand, because most sessions have no model.
   const [{ ModelClient }, { readModelSettings }, { openAiTransport }] = await Promise.all([
-    import("../../llm/model-client.ts"),
-    import("../../llm/model-settings.ts"),
-    import("../../llm/openai-transport.ts"),
+    import("../../features/llm/model-client.ts"),
+    import("../../features/llm/model-settings.ts"),
+    import("../../features/llm/openai-transport.ts"),
   ]);
   const settings = {
     ...readModelSettings("llm", {

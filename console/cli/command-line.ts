@@ -2,8 +2,8 @@
 
 import { fstatSync } from "node:fs";
 import { createInterface } from "node:readline";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { isDiskFull } from "../../platform/files/disk-full.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { isDiskFull } from "../../base/platform/files/disk-full.ts";
 import { type Invocation, readWords } from "../command/arguments.ts";
 import { dataFolder, type FrontEnd, printJson, say } from "../command/front-end.ts";
 import { commandNamed } from "../command/help-commands.ts";

@@ -1,7 +1,7 @@
 /** The console of an embedded mesh, which is loaded at the first connection to its control socket. */
 import type { Socket } from "node:net";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { rootSecretFault } from "../../trust/keys/root-proof.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import { rootSecretFault } from "../../base/trust/keys/root-proof.ts";
 import type { Command, MeshSession } from "../command/command.ts";
 import { sizeOf } from "../command/line.ts";
 import { serveConnection } from "../control/control-connection.ts";

@@ -1,6 +1,6 @@
 /** The control socket of a mesh that a program has made with `createMesh`. */
 import type { Socket } from "node:net";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import { type Control, listenForConsoles } from "../control/control-server.ts";
 import { makeFolders, socketPath } from "../process/socket-path.ts";
 import { errorMessageOf } from "../terminal/exit.ts";

@@ -1,6 +1,6 @@
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import { knownOptions, type TableOf } from "../../api/actor/known-options.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import { knownOptions, type TableOf } from "../../base/api/actor/known-options.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import { randomToken } from "../http/http-token.ts";
 import { HttpServer } from "../http-server.ts";
 import { Authorizer } from "../operator/authorizer.ts";

@@ -2,7 +2,7 @@ import { mkdtempSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
 import { Person, type Surroundings } from "../../test/support/person.ts";
 import type { StatusDocument } from "../reports/status.ts";
 import { COMMANDS } from "./commands.ts";

@@ -1,4 +1,4 @@
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 
 /**
  * This node's metrics in the Prometheus text format, for a route of your own server. They name your kinds and actions, so

@@ -1,4 +1,4 @@
-import { whenFree } from "../../platform/deploys.ts";
+import { whenFree } from "../../base/platform/deploys.ts";
 import type { MeshCommand, OfflineSession } from "../command/command.ts";
 import { dataFolder, type FrontEnd } from "../command/front-end.ts";
 import type { CommandStreams } from "../command/mesh-connection.ts";

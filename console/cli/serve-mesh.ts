@@ -1,6 +1,6 @@
 // Kept in the declarations: they use AsyncDisposable, which the default libraries of tsc lack.
 /// <reference lib="esnext.disposable" preserve="true" />
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 
 /** Options of {@link serveMesh}. */
 export interface ServeOptions {

@@ -1,6 +1,6 @@
 /** Lets every command take every name of an agent. */
-import { UnknownActorError } from "../../api/actor/errors.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { UnknownActorError } from "../../base/api/actor/errors.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import { codeOf } from "../terminal/exit.ts";
 import { shownAddress } from "../terminal/names.ts";
 

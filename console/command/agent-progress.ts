@@ -1,5 +1,5 @@
 /** Shows the `ctx.progress` of a named agent while a command waits for it. */
-import { systemLater } from "../../platform/scheduler.ts";
+import { systemLater } from "../../base/platform/scheduler.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import type { MeshSession } from "./command.ts";
 

@@ -1,6 +1,6 @@
 /** Parses the words after a command name into its arguments. */
 import { type ParseArgsConfig, parseArgs } from "node:util";
-import { didYouMean } from "../../coordination/nearest.ts";
+import { didYouMean } from "../../base/coordination/nearest.ts";
 import { usageError } from "../terminal/exit.ts";
 import {
   type Command,

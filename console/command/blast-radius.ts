@@ -1,10 +1,10 @@
 /** What a command would affect, shown by `--dry-run` and before a confirmation. */
-import type { ActorRef } from "../../api/actor/ref.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { NodesStatus } from "../../api/mesh/node-api.ts";
-import type { WorkerStatus } from "../../api/mesh/status-api.ts";
-import type { AgentOperations } from "../../api/services/live-api.ts";
-import { isRecord } from "../../coordination/primitives/values.ts";
+import type { ActorRef } from "../../base/api/actor/ref.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { NodesStatus } from "../../base/api/mesh/node-api.ts";
+import type { WorkerStatus } from "../../base/api/mesh/status-api.ts";
+import type { AgentOperations } from "../../base/api/services/live-api.ts";
+import { isRecord } from "../../base/coordination/primitives/values.ts";
 import { formatCount, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 

@@ -10,13 +10,13 @@
  * plus step-up authentication to destroy. operator/authorizer.ts enforces this for every front end.
  */
 
-import { UnknownActorError } from "../../api/actor/errors.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { AgentSelection } from "../../api/mesh/operation-api.ts";
-import type { ConflictLog } from "../../api/services/conflict-log.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { expectedAgent, isTreeSelection } from "../../coordination/topology/address.ts";
-import { maskLogin } from "../../platform/logging/mask-login.ts";
+import { UnknownActorError } from "../../base/api/actor/errors.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { AgentSelection } from "../../base/api/mesh/operation-api.ts";
+import type { ConflictLog } from "../../base/api/services/conflict-log.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { expectedAgent, isTreeSelection } from "../../base/coordination/topology/address.ts";
+import { maskLogin } from "../../base/platform/logging/mask-login.ts";
 import { withoutSecrets } from "../operator/audit-entry.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import type { Caller, Need, Role } from "../operator/role.ts";

@@ -4,7 +4,7 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import { didYouMean } from "../../coordination/nearest.ts";
+import { didYouMean } from "../../base/coordination/nearest.ts";
 import { NAME } from "../terminal/names.ts";
 import type { TypedLine } from "./typed-line.ts";
 import { splitLine } from "./words.ts";

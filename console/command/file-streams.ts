@@ -3,7 +3,7 @@ import { rmSync } from "node:fs";
 import { type FileHandle, lstat, open, realpath, rename, rm } from "node:fs/promises";
 import { basename, dirname, resolve } from "node:path";
 import type { Readable } from "node:stream";
-import { removeAbandonedParts } from "../../platform/files/abandoned-parts.ts";
+import { removeAbandonedParts } from "../../base/platform/files/abandoned-parts.ts";
 import { ConsoleError, errorMessageOf } from "../terminal/exit.ts";
 import { escapePage } from "../terminal/text-width.ts";
 import type { StreamPaths } from "./command.ts";

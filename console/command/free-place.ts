@@ -1,6 +1,6 @@
-import { indexOfAddress } from "../../coordination/topology/address.ts";
-import { clusterOf, kindOf, type Topology } from "../../coordination/topology/topology.ts";
-import { hasAgentAt, isLiveCluster, isLiveRow } from "../../coordination/topology/tree.ts";
+import { indexOfAddress } from "../../base/coordination/topology/address.ts";
+import { clusterOf, kindOf, type Topology } from "../../base/coordination/topology/topology.ts";
+import { hasAgentAt, isLiveCluster, isLiveRow } from "../../base/coordination/topology/tree.ts";
 
 /** Whether a numeric address is that of a place for a member, and no member is there. */
 export function isFreePlace(topology: Topology, address: string): boolean {

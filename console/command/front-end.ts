@@ -2,9 +2,9 @@
 
 import type { EventEmitter } from "node:events";
 import { resolve } from "node:path";
-import type { LlmAnswer, LlmMessage } from "../../api/mesh/llm-api.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
+import type { LlmAnswer, LlmMessage } from "../../base/api/mesh/llm-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
 import type { Input, Output } from "../terminal/streams.ts";
 import { type Style, styleFor } from "../terminal/style.ts";
 import { escapePage, jsonText } from "../terminal/text-width.ts";

@@ -1,7 +1,7 @@
 /** Commands about the console itself: help, version. */
 
-import { didYouMean } from "../../coordination/nearest.ts";
-import { packageVersion } from "../../platform/version.ts";
+import { didYouMean } from "../../base/coordination/nearest.ts";
+import { packageVersion } from "../../base/platform/version.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { facts } from "../terminal/table.ts";
 import { argumentsSchema, type Command, type FrontEndCommand, frontEndCommand } from "./command.ts";

@@ -1,5 +1,5 @@
 /** An argument that has to be JSON. Unlike a message, it is never taken as text. */
-import { parseJson } from "../../coordination/primitives/values.ts";
+import { parseJson } from "../../base/coordination/primitives/values.ts";
 import { usageError } from "../terminal/exit.ts";
 import type { Parameter } from "./command.ts";
 import { howToWriteJson } from "./mistyped-json.ts";

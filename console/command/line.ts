@@ -4,11 +4,11 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { UnknownActorError } from "../../api/actor/errors.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { didYouMean } from "../../coordination/nearest.ts";
-import { withTreeName } from "../../coordination/topology/address.ts";
-import { untilAborted } from "../../platform/until-aborted.ts";
+import { UnknownActorError } from "../../base/api/actor/errors.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import { didYouMean } from "../../base/coordination/nearest.ts";
+import { withTreeName } from "../../base/coordination/topology/address.ts";
+import { untilAborted } from "../../base/platform/until-aborted.ts";
 import { applyMemberChanges } from "../dashboard/tree-names.ts";
 import { visibleTo } from "../operator/error-visibility.ts";
 import { operatorOf, RefusedError } from "../operator/role.ts";

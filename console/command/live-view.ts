@@ -1,7 +1,7 @@
 /** What `top` and `watch` share: output that is refreshed until the user ends it. */
 
 import { emitKeypressEvents, type Key } from "node:readline";
-import { Deferred } from "../../platform/promises.ts";
+import { Deferred } from "../../base/platform/promises.ts";
 import { escapePage, truncateTo } from "../terminal/text-width.ts";
 import { type FrontEnd, styleOf } from "./front-end.ts";
 import type { MeshConnection } from "./mesh-connection.ts";

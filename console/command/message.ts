@@ -1,10 +1,10 @@
 /** Parameters, parsing and rendering for commands that send a message. */
 
 import { inspect } from "node:util";
-import type { Priority, TellOptions } from "../../api/actor/context.ts";
-import type { Answer } from "../../api/actor/result.ts";
-import type { AgentSelection } from "../../api/mesh/operation-api.ts";
-import { attempt, defined } from "../../coordination/primitives/values.ts";
+import type { Priority, TellOptions } from "../../base/api/actor/context.ts";
+import type { Answer } from "../../base/api/actor/result.ts";
+import type { AgentSelection } from "../../base/api/mesh/operation-api.ts";
+import { attempt, defined } from "../../base/coordination/primitives/values.ts";
 import { DAY_MS, formatDuration } from "../terminal/format.ts";
 import { NAME } from "../terminal/names.ts";
 import type { Style } from "../terminal/style.ts";

@@ -3,7 +3,7 @@
  * refused, because a dropped argument could turn a change of one sector into a change of the whole mesh.
  */
 
-import { didYouMean } from "../../coordination/nearest.ts";
+import { didYouMean } from "../../base/coordination/nearest.ts";
 import { usageError } from "../terminal/exit.ts";
 import { type Command, checkArguments } from "./command.ts";
 import { commandNamed } from "./help-commands.ts";

@@ -1,5 +1,5 @@
 /** Finds a message that was meant as JSON, such as `{amount: 5}`, and would be sent as text. */
-import { parseJson } from "../../coordination/primitives/values.ts";
+import { parseJson } from "../../base/coordination/primitives/values.ts";
 import { shortened } from "../terminal/format.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import { messageOf } from "./message.ts";

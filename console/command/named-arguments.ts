@@ -1,7 +1,7 @@
 /** How commands that were made for a fixed topology apply to named agents. */
 
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { KindOutline } from "../../api/named/named-agents.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { KindOutline } from "../../base/api/named/named-agents.ts";
 import { usageError } from "../terminal/exit.ts";
 import { callIn, isDevicePayload, isNameIn } from "./named-call.ts";
 

@@ -1,10 +1,10 @@
 /** Calls of named agents from `ask` and `tell`. */
 
-import type { AskOptions } from "../../api/actor/context.ts";
-import { type Answer, ready } from "../../api/actor/result.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { isCall } from "../../api/named/call.ts";
-import { keyOfName, kindOfName } from "../../api/named/name.ts";
+import type { AskOptions } from "../../base/api/actor/context.ts";
+import { type Answer, ready } from "../../base/api/actor/result.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import { isCall } from "../../base/api/named/call.ts";
+import { keyOfName, kindOfName } from "../../base/api/named/name.ts";
 import { usageError } from "../terminal/exit.ts";
 import { messageOf } from "./message.ts";
 import { wordsOf } from "./words.ts";

@@ -1,16 +1,16 @@
 /** Classifies every command for the detection of compromised operators. */
 
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { ActKind, Operator, OperatorAct } from "../../api/services/threat-api.ts";
-import { attempt, defined, isRecord } from "../../coordination/primitives/values.ts";
-import { type OperatingMode, rankOf } from "../../coordination/safeguards/operating-mode.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { ActKind, Operator, OperatorAct } from "../../base/api/services/threat-api.ts";
+import { attempt, defined, isRecord } from "../../base/coordination/primitives/values.ts";
+import { type OperatingMode, rankOf } from "../../base/coordination/safeguards/operating-mode.ts";
 import {
   indexOfAddress,
   isAtOrBelow,
   withoutTreeName,
-} from "../../coordination/topology/address.ts";
-import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
-import { rowsOfPart } from "../../coordination/topology/tree.ts";
+} from "../../base/coordination/topology/address.ts";
+import { IMPEDANCE_CLASSES } from "../../base/coordination/topology/impedance-class.ts";
+import { rowsOfPart } from "../../base/coordination/topology/tree.ts";
 import { textWithoutSecrets } from "../operator/audit-entry.ts";
 import { servingPart } from "../process/serving-part.ts";
 import { formatCount, shortened } from "../terminal/format.ts";

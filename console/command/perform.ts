@@ -1,8 +1,8 @@
 /** Runs one command from the CLI or the REPL and prints its result. */
 
 import { once } from "node:events";
-import { describeError, formatError } from "../../api/actor/error-details.ts";
-import { isRecord } from "../../coordination/primitives/values.ts";
+import { describeError, formatError } from "../../base/api/actor/error-details.ts";
+import { isRecord } from "../../base/coordination/primitives/values.ts";
 import {
   ConfigError,
   codeOf,

@@ -1,7 +1,7 @@
 /** `--select` with several entries. */
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { AgentSelection } from "../../api/mesh/operation-api.ts";
-import { attempt, parseJson } from "../../coordination/primitives/values.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { AgentSelection } from "../../base/api/mesh/operation-api.ts";
+import { attempt, parseJson } from "../../base/coordination/primitives/values.ts";
 
 /** The texts of a selection, which may be a JSON list. */
 function textsOf(selection: AgentSelection): readonly string[] {

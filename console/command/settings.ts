@@ -3,27 +3,30 @@
  * table.
  */
 
-import type { AgentKind, AgentsByClass } from "../../api/mesh/agent-api.ts";
-import type { BackupSchedule } from "../../api/mesh/backup-api.ts";
-import type { LlmAgentOptions } from "../../api/mesh/llm-api.ts";
-import type { OverflowPolicy } from "../../api/mesh/mesh-options.ts";
+import type { AgentKind, AgentsByClass } from "../../base/api/mesh/agent-api.ts";
+import type { BackupSchedule } from "../../base/api/mesh/backup-api.ts";
+import type { LlmAgentOptions } from "../../base/api/mesh/llm-api.ts";
+import type { OverflowPolicy } from "../../base/api/mesh/mesh-options.ts";
 import {
   DEFAULT_LEASE_MS,
   FRAME_TRANSPORTS,
   type FrameTransport,
   SHARED_STORES,
   type SharedStoreKind,
-} from "../../api/mesh/node-api.ts";
-import type { CascadeSchedule } from "../../api/mesh/schedule-api.ts";
-import type { RestartType, SupervisionOptions } from "../../api/mesh/supervision.ts";
-import type { Tree, TreeChanges } from "../../api/mesh/tree.ts";
-import type { RemoteKindOptions } from "../../api/named/devices.ts";
-import type { AlertWebhook } from "../../api/services/alert-api.ts";
-import { TRUST_LEVELS, type TrustLevel } from "../../api/services/trust-api.ts";
-import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/prediction/prediction.ts";
-import { splitCamelCase } from "../../coordination/primitives/values.ts";
-import type { ClassShares } from "../../coordination/topology/class-mix.ts";
-import { MAX_AGENTS } from "../../coordination/topology/shape.ts";
+} from "../../base/api/mesh/node-api.ts";
+import type { CascadeSchedule } from "../../base/api/mesh/schedule-api.ts";
+import type { RestartType, SupervisionOptions } from "../../base/api/mesh/supervision.ts";
+import type { Tree, TreeChanges } from "../../base/api/mesh/tree.ts";
+import type { RemoteKindOptions } from "../../base/api/named/devices.ts";
+import type { AlertWebhook } from "../../base/api/services/alert-api.ts";
+import { TRUST_LEVELS, type TrustLevel } from "../../base/api/services/trust-api.ts";
+import {
+  PREDICTOR_KINDS,
+  type PredictorKind,
+} from "../../base/coordination/prediction/prediction.ts";
+import { splitCamelCase } from "../../base/coordination/primitives/values.ts";
+import type { ClassShares } from "../../base/coordination/topology/class-mix.ts";
+import { MAX_AGENTS } from "../../base/coordination/topology/shape.ts";
 import { ROLES, type Role } from "../operator/role.ts";
 import type { ListenAddress } from "../process/listen-address.ts";
 import { DAY_MS, HOUR_MS } from "../terminal/format.ts";

@@ -1,9 +1,9 @@
 /** The part of a single node's undo history that outlives its process: the resets of named agents of the last day. */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { parseJson } from "../../coordination/primitives/values.ts";
-import { readIfPresent, replaceFile } from "../../platform/files/atomic-write.ts";
-import { resetsOf } from "../../platform/files/data-paths.ts";
+import { parseJson } from "../../base/coordination/primitives/values.ts";
+import { readIfPresent, replaceFile } from "../../base/platform/files/atomic-write.ts";
+import { resetsOf } from "../../base/platform/files/data-paths.ts";
 import type { Step } from "../operator/step-digest.ts";
 
 /** One change, and its inverse where it has one. */

@@ -1,7 +1,7 @@
 /** The undo history: changes made to a mesh from its consoles, and their inverses. */
-import { MeshError } from "../../api/actor/errors.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
 import { withoutSecrets } from "../operator/audit-entry.ts";
 import type { Step } from "../operator/step-digest.ts";
 import { typedAddress } from "../terminal/names.ts";

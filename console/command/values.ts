@@ -4,13 +4,16 @@
  */
 
 import { z } from "zod";
-import type { ChainHead } from "../../coordination/conflicts/log-chain.ts";
-import { type ArrivalTime, readArrivalTime } from "../../coordination/planning/arrival-time.ts";
-import { parseDurationMs } from "../../coordination/primitives/duration.ts";
-import { attempt, isRecord, parseJson } from "../../coordination/primitives/values.ts";
-import { type ClassShares, classCounts } from "../../coordination/topology/class-mix.ts";
-import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
-import { wallClock } from "../../platform/clock.ts";
+import type { ChainHead } from "../../base/coordination/conflicts/log-chain.ts";
+import {
+  type ArrivalTime,
+  readArrivalTime,
+} from "../../base/coordination/planning/arrival-time.ts";
+import { parseDurationMs } from "../../base/coordination/primitives/duration.ts";
+import { attempt, isRecord, parseJson } from "../../base/coordination/primitives/values.ts";
+import { type ClassShares, classCounts } from "../../base/coordination/topology/class-mix.ts";
+import { IMPEDANCE_CLASSES } from "../../base/coordination/topology/impedance-class.ts";
+import { wallClock } from "../../base/platform/clock.ts";
 import {
   isListenAddress,
   type ListenAddress,

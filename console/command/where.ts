@@ -1,6 +1,6 @@
 /** Conditions on index fields as an operator types them: `status=open total>=100`, or the JSON of a `where`. */
-import type { Comparison, IndexValue, Where } from "../../api/named/queries.ts";
-import { isPlainObject, parseJson } from "../../coordination/primitives/values.ts";
+import type { Comparison, IndexValue, Where } from "../../base/api/named/queries.ts";
+import { isPlainObject, parseJson } from "../../base/coordination/primitives/values.ts";
 import { type UsageError, usageError } from "../terminal/exit.ts";
 import { wordsOf } from "./words.ts";
 

@@ -3,12 +3,12 @@
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
-import { reviveError } from "../../api/actor/error-details.ts";
-import type { Alert } from "../../api/services/alert-api.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { PendingRequests, type Waiter } from "../../platform/pending-requests.ts";
-import { Deferred, withDeadline } from "../../platform/promises.ts";
-import { untilAborted } from "../../platform/until-aborted.ts";
+import { reviveError } from "../../base/api/actor/error-details.ts";
+import type { Alert } from "../../base/api/services/alert-api.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { PendingRequests, type Waiter } from "../../base/platform/pending-requests.ts";
+import { Deferred, withDeadline } from "../../base/platform/promises.ts";
+import { untilAborted } from "../../base/platform/until-aborted.ts";
 import type {
   CommandStreams,
   LaterResult,

@@ -1,12 +1,12 @@
 /** Server side of one control socket connection. */
 
 import type { Socket } from "node:net";
-import type { ErrorDetails } from "../../api/actor/error-details.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { withinMs } from "../../platform/promises.ts";
-import { untilAborted } from "../../platform/until-aborted.ts";
-import { packageVersion } from "../../platform/version.ts";
+import type { ErrorDetails } from "../../base/api/actor/error-details.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { withinMs } from "../../base/platform/promises.ts";
+import { untilAborted } from "../../base/platform/until-aborted.ts";
+import { packageVersion } from "../../base/platform/version.ts";
 import { repeat, runOnMesh, stopStartingMesh } from "../command/line.ts";
 import type { CommandStreams, LaterResult } from "../command/mesh-connection.ts";
 import { agentCauseOf } from "../operator/error-visibility.ts";

@@ -3,9 +3,9 @@
  * is treated as the owner, because Node does not expose peer credentials. The socket only reads shared memory and
  * forwards messages, so it responds even while every worker is blocked.
  */
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { whenFree } from "../../platform/deploys.ts";
-import { lockFolder } from "../../platform/locks/directory-lock.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import { whenFree } from "../../base/platform/deploys.ts";
+import { lockFolder } from "../../base/platform/locks/directory-lock.ts";
 import type { Command } from "../command/command.ts";
 import type { Size } from "../command/mesh-connection.ts";
 import type { Authorizer } from "../operator/authorizer.ts";

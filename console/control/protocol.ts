@@ -34,9 +34,14 @@
  * An unparsable request gets an error with a null id. A client can do nothing beyond what the commands offer.
  */
 
-import type { ErrorDetails } from "../../api/actor/error-details.ts";
-import type { Alert } from "../../api/services/alert-api.ts";
-import { defined, isCount, isRecord, parseJson } from "../../coordination/primitives/values.ts";
+import type { ErrorDetails } from "../../base/api/actor/error-details.ts";
+import type { Alert } from "../../base/api/services/alert-api.ts";
+import {
+  defined,
+  isCount,
+  isRecord,
+  parseJson,
+} from "../../base/coordination/primitives/values.ts";
 import type { Size } from "../command/mesh-connection.ts";
 import { ROLES, type Role } from "../operator/role.ts";
 

@@ -1,6 +1,6 @@
 import { assert, describe, test } from "vitest";
-import { addressOf } from "../../coordination/topology/address.ts";
-import { createTopology } from "../../coordination/topology/topology.ts";
+import { addressOf } from "../../base/coordination/topology/address.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
 import { layCircuits } from "./circuits.ts";
 import { addressOfAgent, clustersOf, fittedName, layOut, neighbourOf, regionAt } from "./layout.ts";
 import { fittedScale, Viewport } from "./viewport.ts";

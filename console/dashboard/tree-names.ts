@@ -1,5 +1,5 @@
 /** A tree's names as a page or a console has them. The declared ones come once, and those of members as changes. */
-import type { TreeNames } from "../../coordination/topology/tree.ts";
+import type { TreeNames } from "../../base/coordination/topology/tree.ts";
 
 /** The names that a page or a console knows. {@link applyMemberChanges} changes them in place. */
 export interface KnownTree extends TreeNames {

@@ -1,6 +1,6 @@
 /** Trains a {@link Classifier} with AdaGrad. Training is deterministic, so a sentence always gets the same interpretation. */
 
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
 import { FINEST, labelIndexes, sizeOf, softmax, type WrittenClassifier } from "./classifier.ts";
 
 /** A training example. */

@@ -1,7 +1,7 @@
 /** Synonym families (families.txt), matched by stem, so that what is learned about one word applies to its synonyms. */
 
 import { readFileSync } from "node:fs";
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
 
 /** Irregular forms that suffix stripping cannot handle. */
 const IRREGULAR = tableOfWords(

@@ -6,9 +6,9 @@
  *   sentence ──▶ grammar ──not understood──▶ POST …/chat/completions ──▶ one tool call ──▶ checked ──▶ proposal
  */
 
-import type { LlmMessage } from "../../api/mesh/llm-api.ts";
-import { isRecord } from "../../coordination/primitives/values.ts";
-import { maskLogin } from "../../platform/logging/mask-login.ts";
+import type { LlmMessage } from "../../base/api/mesh/llm-api.ts";
+import { isRecord } from "../../base/coordination/primitives/values.ts";
+import { maskLogin } from "../../base/platform/logging/mask-login.ts";
 import {
   argumentsSchema,
   type Command,

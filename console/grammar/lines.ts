@@ -3,7 +3,7 @@
  * `help restart` and `restart sector-7 --dry-run` are the meanings `agents` and `restart` in other moods.
  */
 
-import { defined } from "../../coordination/primitives/values.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import { readWords } from "../command/arguments.ts";
 import type { Command, Parameters } from "../command/command.ts";
 import { wordsOf } from "../command/words.ts";

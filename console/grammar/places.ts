@@ -3,7 +3,7 @@
  * classes.
  */
 
-import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
+import type { ImpedanceClass } from "../../base/coordination/topology/impedance-class.ts";
 import { rankOf, replaced } from "./amounts.ts";
 import { type Token, textOf } from "./tokens.ts";
 

@@ -1,7 +1,7 @@
 /** The trained natural-language model: spelling, and a sentence's mood, meaning and arguments. */
 import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
 import type { Command } from "../command/command.ts";
 import { Classifier, type Guess, type WrittenClassifier } from "./classifier.ts";
 import { examplesFrom, trainClassifier } from "./classifier-training.ts";

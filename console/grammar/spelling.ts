@@ -3,8 +3,8 @@
  * one. Short words are corrected only for transposed, doubled or missing letters.
  */
 
-import { editDistance } from "../../coordination/nearest.ts";
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import { editDistance } from "../../base/coordination/nearest.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
 
 /** Shorter words have too many neighbors. */
 const SHORTEST = 4;

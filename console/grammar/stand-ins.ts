@@ -3,7 +3,7 @@
  * would read a key as words. So each name is replaced with the address of an agent or cluster that no mesh has, each kind
  * and role with that of a sector, and the names are put back into the result.
  */
-import { keyOfName } from "../../api/named/name.ts";
+import { keyOfName } from "../../base/api/named/name.ts";
 import type { KnownTree } from "../dashboard/tree-names.ts";
 import { CHILD_NAME, type Extent, TreeWords } from "./tree-words.ts";
 import type { Understanding } from "./understand.ts";

@@ -1,5 +1,5 @@
 /** Finds the names of a tree in a sentence. */
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
 import { agentNamesIn, type KnownTree, livePartsOf } from "../dashboard/tree-names.ts";
 
 /** What a name stands for: one agent, one cluster, or the agents of a role or of a group with several clusters. */

@@ -6,7 +6,7 @@
  *   sentence ─▶ words and placeholders ─▶ mood × meaning ─▶ arguments ─▶ unambiguous? ─▶ command
  */
 
-import { defined } from "../../coordination/primitives/values.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import { readWords } from "../command/arguments.ts";
 import { targetOf } from "../command/blast-radius.ts";
 import { argumentsSchema, type Command, checkArguments } from "../command/command.ts";

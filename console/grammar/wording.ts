@@ -4,7 +4,7 @@
  * everything on node-2 for the night", the first clause is a remark and the whole second clause has to be understood.
  */
 
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
 import { familiesOf, stemOf } from "./families.ts";
 import { addTo, type Repertoire } from "./repertoire.ts";
 import type { Said } from "./slots.ts";

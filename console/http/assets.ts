@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { extname } from "node:path";
-import { packageUrl } from "../../platform/package-files.ts";
+import { packageUrl } from "../../base/platform/package-files.ts";
 import { SAFE_HEADERS } from "./http-answer.ts";
 
 /** Content types by extension. Files with other extensions are not served. */

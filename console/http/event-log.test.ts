@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
-import { BY_OPERATOR } from "../../api/services/incident-api.ts";
+import { MeshListeners } from "../../base/api/mesh/mesh-listeners.ts";
+import { BY_OPERATOR } from "../../base/api/services/incident-api.ts";
 import { LiveEventHistory } from "../../operations/history/live-event-history.ts";
 import { KEPT_PER_KIND } from "../dashboard/wire.ts";
 import { EventLog } from "./event-log.ts";

@@ -1,7 +1,7 @@
 /** The dashboard's event stream: what the mesh reports, as short lines, with repeats merged. */
 
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
 import { type FeedEvent, KEPT_PER_KIND } from "../dashboard/wire.ts";
 import { incidentReport, type NameOf, type Report, reportOf } from "./event-reports.ts";
 

@@ -1,8 +1,8 @@
 /** The wording of the dashboard's events. */
 
-import { describeSkips } from "../../api/mesh/skip-counts.ts";
-import { BY_OPERATOR, type Incident } from "../../api/services/incident-api.ts";
-import type { LiveEvent, OperationEnd } from "../../api/services/live-api.ts";
+import { describeSkips } from "../../base/api/mesh/skip-counts.ts";
+import { BY_OPERATOR, type Incident } from "../../base/api/services/incident-api.ts";
+import type { LiveEvent, OperationEnd } from "../../base/api/services/live-api.ts";
 import type { FeedEvent } from "../dashboard/wire.ts";
 import { codeOf } from "../terminal/exit.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";

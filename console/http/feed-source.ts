@@ -3,9 +3,9 @@
  * Without viewers no timer runs and nothing is sampled; only events are recorded.
  */
 
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { MeshStatus } from "../../api/mesh/status-api.ts";
-import type { LastOperation } from "../../api/services/live-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { MeshStatus } from "../../base/api/mesh/status-api.ts";
+import type { LastOperation } from "../../base/api/services/live-api.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import {
   CELL_COLUMNS,

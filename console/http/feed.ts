@@ -2,11 +2,11 @@
 
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { isRecord, parseJson } from "../../coordination/primitives/values.ts";
-import type { PlacedTree } from "../../coordination/topology/tree.ts";
-import { packageVersion } from "../../platform/version.ts";
-import { WebSocket, WebSocketServer } from "../../platform/websocket.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import { isRecord, parseJson } from "../../base/coordination/primitives/values.ts";
+import type { PlacedTree } from "../../base/coordination/topology/tree.ts";
+import { packageVersion } from "../../base/platform/version.ts";
+import { WebSocket, WebSocketServer } from "../../base/platform/websocket.ts";
 import {
   CELL_COLUMNS,
   type CellColumnName,

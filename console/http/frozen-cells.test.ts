@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { indexOfAddress } from "../../coordination/topology/address.ts";
+import { indexOfAddress } from "../../base/coordination/topology/address.ts";
 import { defineAgent } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
 import { frozenCellsOf } from "./frozen-cells.ts";

@@ -1,11 +1,11 @@
 /** Marks frozen agents in the cells of the map. The registry has them as active, because a freeze only withholds turns. */
 
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { MeshStatus } from "../../api/mesh/status-api.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { ACTIVE, DEGRADED } from "../../coordination/registry/agent-state.ts";
-import { withoutTag } from "../../coordination/registry/child-ref.ts";
-import { fromUserRef } from "../../coordination/topology/tree-refs.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { MeshStatus } from "../../base/api/mesh/status-api.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { ACTIVE, DEGRADED } from "../../base/coordination/registry/agent-state.ts";
+import { withoutTag } from "../../base/coordination/registry/child-ref.ts";
+import { fromUserRef } from "../../base/coordination/topology/tree-refs.ts";
 import { CELL_FROZEN, type CellColumnName } from "../dashboard/wire.ts";
 
 /** The cells of frozen agents. */

@@ -1,5 +1,5 @@
 /** Runs the checks of `health` for the feed, once for all viewers. */
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import type { FeedHealth } from "../dashboard/wire.ts";
 import { healthOf } from "../reports/health.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "../reports/impedance-survey.ts";

@@ -6,8 +6,8 @@ import {
   PayloadTooLargeError,
   UndeliverableError,
   UnknownActorError,
-} from "../../api/actor/errors.ts";
-import { refuse } from "../../api/actor/refusal.ts";
+} from "../../base/api/actor/errors.ts";
+import { refuse } from "../../base/api/actor/refusal.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { errorDocument, HttpError, statusOf } from "./http-answer.ts";
 

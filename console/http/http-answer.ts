@@ -1,8 +1,8 @@
 /** HTTP responses: JSON documents, and JSON errors that name the invalid field. */
 import type { ServerResponse } from "node:http";
-import type { ErrorDetails } from "../../api/actor/error-details.ts";
-import { isRefusal } from "../../api/actor/refusal.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+import type { ErrorDetails } from "../../base/api/actor/error-details.ts";
+import { isRefusal } from "../../base/api/actor/refusal.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import { agentCauseOf } from "../operator/error-visibility.ts";
 import { RefusedError } from "../operator/role.ts";
 import { codeOf, errorMessageOf, UNEXPECTED_CODE } from "../terminal/exit.ts";

@@ -1,8 +1,8 @@
 /** Reads a command's arguments from a JSON body or the query string. */
 
 import type { IncomingMessage } from "node:http";
-import { attempt, isRecord, parseJson } from "../../coordination/primitives/values.ts";
-import { readBody } from "../../platform/http/request-body.ts";
+import { attempt, isRecord, parseJson } from "../../base/coordination/primitives/values.ts";
+import { readBody } from "../../base/platform/http/request-body.ts";
 import type { MeshCommand } from "../command/command.ts";
 import { fieldError, HttpError } from "./http-answer.ts";
 

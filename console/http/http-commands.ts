@@ -6,7 +6,7 @@
  *   Accept: application/x-ndjson   {"progress":"…"} zero or more times, then {"data":…} or {"error":…}
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import {
   type Command,
   type CommandWatch,

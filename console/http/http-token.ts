@@ -1,9 +1,9 @@
 /** The HTTP access token: generated at each start, or kept in a file. */
 import { randomBytes } from "node:crypto";
 import { closeSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { isDiskFull } from "../../platform/files/disk-full.ts";
-import { exposedMode, privateFileFix } from "../../platform/files/private-file.ts";
-import { decodeTextFile, TextEncodingError } from "../../platform/files/text-file.ts";
+import { isDiskFull } from "../../base/platform/files/disk-full.ts";
+import { exposedMode, privateFileFix } from "../../base/platform/files/private-file.ts";
+import { decodeTextFile, TextEncodingError } from "../../base/platform/files/text-file.ts";
 import { ConsoleError, codeOf, errorMessageOf } from "../terminal/exit.ts";
 
 const TOKEN_BYTES = 32;

@@ -6,9 +6,9 @@ import type {
   DeviceConnection,
   DeviceEndpoint,
   DeviceTransport,
-} from "../../api/named/device-access.ts";
-import { CLOSE_CODES, MAX_FRAME_BYTES } from "../../api/protocol/frames.ts";
-import { framed, ServedSocket, SocketServer, WebSocket } from "../../platform/websocket.ts";
+} from "../../base/api/named/device-access.ts";
+import { CLOSE_CODES, MAX_FRAME_BYTES } from "../../base/api/protocol/frames.ts";
+import { framed, ServedSocket, SocketServer, WebSocket } from "../../base/platform/websocket.ts";
 import { clientAddress } from "../operator/client-address.ts";
 import { isLoopback } from "../process/listen-address.ts";
 

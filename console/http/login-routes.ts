@@ -12,7 +12,7 @@
  *   DELETE /v1/login                 logs out
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { isRecord } from "../../coordination/primitives/values.ts";
+import { isRecord } from "../../base/coordination/primitives/values.ts";
 import { type Command, checkArguments } from "../command/command.ts";
 import { meshCommandNamed } from "../command/line.ts";
 import type { Login } from "../dashboard/model.ts";

@@ -1,6 +1,6 @@
 /** Generates the OpenAPI 3.1 document from the same command table and schemas as the routes. */
 
-import { packageVersion } from "../../platform/version.ts";
+import { packageVersion } from "../../base/platform/version.ts";
 import { argumentsSchema, isRequired, type MeshCommand } from "../command/command.ts";
 
 type Json = Readonly<Record<string, unknown>>;

@@ -5,7 +5,7 @@
  *   cookie ──▶ Origin present?   ──▶ session active?  ──▶ caller with the operator's role
  */
 import type { IncomingMessage } from "node:http";
-import { parseJson } from "../../coordination/primitives/values.ts";
+import { parseJson } from "../../base/coordination/primitives/values.ts";
 import { TOKEN_PROTOCOL_PREFIX } from "../dashboard/wire.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import { clientAddress } from "../operator/client-address.ts";

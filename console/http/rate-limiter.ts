@@ -1,7 +1,7 @@
 /** Per-caller rate limiting with token buckets, for a bounded number of callers. */
 
-import { setNewest } from "../../coordination/primitives/bounded-map.ts";
-import { TokenBucket } from "../../coordination/primitives/token-bucket.ts";
+import { setNewest } from "../../base/coordination/primitives/bounded-map.ts";
+import { TokenBucket } from "../../base/coordination/primitives/token-bucket.ts";
 
 /** What {@link rateLimiter} allows. */
 export interface RateLimiterOptions {

@@ -2,8 +2,8 @@
 
 import { closeSync, openSync, readFileSync, statSync } from "node:fs";
 import { createSecureContext } from "node:tls";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { exposedMode, privateFileFix } from "../../platform/files/private-file.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { exposedMode, privateFileFix } from "../../base/platform/files/private-file.ts";
 import { ConfigError, errorMessageOf } from "../terminal/exit.ts";
 
 /** Interval between checks for renewed files, ms. */

@@ -3,7 +3,7 @@
  * short-lived and bound to that exact call. Presenting the token shows that the caller has seen the dry run.
  */
 import { randomBytes } from "node:crypto";
-import { setNewest } from "../../coordination/primitives/bounded-map.ts";
+import { setNewest } from "../../base/coordination/primitives/bounded-map.ts";
 import { stepDigest } from "../operator/step-digest.ts";
 import { ConsoleError } from "../terminal/exit.ts";
 

@@ -12,7 +12,7 @@ import {
   type ElicitResult,
 } from "@modelcontextprotocol/sdk/types.js";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import type { OperatorAct } from "../../api/services/threat-api.ts";
+import type { OperatorAct } from "../../base/api/services/threat-api.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { INITIALIZE } from "../../test/support/mcp-initialize.ts";
 import { COMMANDS } from "../cli/commands.ts";

@@ -7,7 +7,7 @@
  *   POST of a stateless revision          ──▶ answered without a session
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import type { Command } from "../command/command.ts";
 import { localLine } from "../command/line.ts";
 import type { MeshConnection } from "../command/mesh-connection.ts";

@@ -1,5 +1,5 @@
 /** Size limits for tool results, because a model has a limited context and pays per token. */
-import { isRecord } from "../../coordination/primitives/values.ts";
+import { isRecord } from "../../base/coordination/primitives/values.ts";
 import { formatNumber } from "../terminal/format.ts";
 
 /** Maximum characters of a result's text. */

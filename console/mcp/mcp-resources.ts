@@ -9,7 +9,7 @@
  *
  * Sectors and clusters are listed. Agents are too many to list, so clients find them by completion.
  */
-import { attempt } from "../../coordination/primitives/values.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
 import { addresses } from "../command/completion.ts";
 import type { Size } from "../command/mesh-connection.ts";
 import { ConsoleError } from "../terminal/exit.ts";

@@ -8,8 +8,8 @@
  *   change, client can ask the user ──▶ `input_required`: the question, and a token as the request's state
  *   the same call with the answer   ──▶ command, if it is a yes and the token is for this call
  */
-import { isRecord } from "../../coordination/primitives/values.ts";
-import { packageVersion } from "../../platform/version.ts";
+import { isRecord } from "../../base/coordination/primitives/values.ts";
+import { packageVersion } from "../../base/platform/version.ts";
 import { codeOf, errorMessageOf } from "../terminal/exit.ts";
 import { CONFIRM_WITHIN_MS } from "./mcp-confirmations.ts";
 import { completions, listResources, PAGE, TEMPLATES } from "./mcp-resources.ts";

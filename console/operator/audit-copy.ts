@@ -1,4 +1,4 @@
-import type { AuditStore, StoredAudit } from "../../api/services/store-api.ts";
+import type { AuditStore, StoredAudit } from "../../base/api/services/store-api.ts";
 import type { NumberedEntry } from "./audit-entry.ts";
 import type { AuditSink } from "./audit-sink.ts";
 

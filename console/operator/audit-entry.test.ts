@@ -1,5 +1,5 @@
 import { assert, describe, test } from "vitest";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { COMMANDS } from "../cli/commands.ts";
 import { meshCommandNamed } from "../command/line.ts";

@@ -55,7 +55,7 @@ const SECRET_TEXT = new RegExp(
   String.raw`(?<=\b(?:cookie|authori[sz]ation)\s*:\s*)[^\s"'][^\r\n"']*|` +
     String.raw`\b(?:bearer|basic)\s+[\w.~+/=-]{8,}|-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*|` +
     String.raw`\b(?:sk|pk|ghp|gho|xox[abp]|glpat|AKIA)[-_]?[A-Za-z0-9_-]{12,}|` +
-    // JSON Web Tokens, and this mesh's own (trust/crypto/capability-token.ts, trust/crypto/token-chain.ts).
+    // JSON Web Tokens, and this mesh's own (base/trust/crypto/capability-token.ts, base/trust/crypto/token-chain.ts).
     String.raw`\beyJ[\w-]+\.[\w.-]+|\bTTNL(?:VA|Rw)[\w-]+|` +
     // A password may contain any character.
     String.raw`(?<=://)(?:[^/?#@\s]+|[^/?#@\s:]*:[^\s"']*)@`,

@@ -4,7 +4,7 @@ import {
   type ChainHead,
   EMPTY_CHAIN,
   extendChain,
-} from "../../coordination/conflicts/log-chain.ts";
+} from "../../base/coordination/conflicts/log-chain.ts";
 import type { AuditEntry, NumberedEntry } from "./audit-entry.ts";
 
 /** Entries that a log without a file keeps. */

@@ -3,8 +3,12 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
+import {
+  issueCertificate,
+  type KeyPair,
+  makeAuthority,
+} from "../../base/trust/keys/x509-issuer.ts";
 import { type Attestation, SoftwareAuthenticator } from "../../test/support/authenticator.ts";
-import { issueCertificate, type KeyPair, makeAuthority } from "../../trust/keys/x509-issuer.ts";
 import { loadAllowlist } from "./authenticator-allowlist.ts";
 import { creationOptions, verifyCreation } from "./webauthn.ts";
 

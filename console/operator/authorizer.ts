@@ -6,10 +6,10 @@
  */
 import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { AuditStore } from "../../api/services/store-api.ts";
-import type { OperatorSign, Threats } from "../../api/services/threat-api.ts";
-import { onwardClock, wallClock } from "../../platform/clock.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { AuditStore } from "../../base/api/services/store-api.ts";
+import type { OperatorSign, Threats } from "../../base/api/services/threat-api.ts";
+import { onwardClock, wallClock } from "../../base/platform/clock.ts";
 import { codeOf, errorMessageOf } from "../terminal/exit.ts";
 import { AuditBacklog } from "./audit-backlog.ts";
 import { auditCopy, type CopiedEntry } from "./audit-copy.ts";

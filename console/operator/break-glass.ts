@@ -4,7 +4,7 @@
  * reveals neither.
  */
 import { createCipheriv, createDecipheriv, randomBytes, scrypt } from "node:crypto";
-import { attempt } from "../../coordination/primitives/values.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
 import { ConsoleError, codeOf } from "../terminal/exit.ts";
 import type { CredentialStore } from "./credential-store.ts";
 import type { SealedSecret } from "./credentials.ts";

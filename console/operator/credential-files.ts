@@ -9,8 +9,8 @@
  */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { readIfPresent, replaceFile } from "../../platform/files/atomic-write.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { readIfPresent, replaceFile } from "../../base/platform/files/atomic-write.ts";
 import { ConsoleError, errorMessageOf } from "../terminal/exit.ts";
 import type { Credentials, Operator, SealedSecret } from "./credentials.ts";
 import { ROLES, type Role } from "./role.ts";

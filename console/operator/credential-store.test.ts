@@ -2,8 +2,8 @@ import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { SharedRecord } from "../../api/mesh/node-api.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { SharedRecord } from "../../base/api/mesh/node-api.ts";
 import { codeOf } from "../../test/support/operator-world.ts";
 import { Authorizer } from "./authorizer.ts";
 

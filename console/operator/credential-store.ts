@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
-import type { SharedRecord } from "../../api/mesh/node-api.ts";
-import { Deferred } from "../../platform/promises.ts";
+import type { SharedRecord } from "../../base/api/mesh/node-api.ts";
+import { Deferred } from "../../base/platform/promises.ts";
 import { errorMessageOf } from "../terminal/exit.ts";
 import { readCredentials, type StoredCredentials, writeCredentials } from "./credential-files.ts";
 import { type CredentialImport, type Credentials, withImported } from "./credentials.ts";

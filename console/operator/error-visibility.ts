@@ -4,8 +4,8 @@ import {
   type ErrorDetails,
   reviveError,
   withoutInternals,
-} from "../../api/actor/error-details.ts";
-import type { AgentFailedError } from "../../api/actor/errors.ts";
+} from "../../base/api/actor/error-details.ts";
+import type { AgentFailedError } from "../../base/api/actor/errors.ts";
 import { includes, type Role } from "./role.ts";
 
 /** Awaits a command and removes from its JSON result, or its error, what this role may not see. */

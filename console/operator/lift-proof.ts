@@ -7,7 +7,7 @@
  *   neither exists (a single-person mesh)                          ──▶ lifted by any caller not suspended
  */
 
-import { setNewest } from "../../coordination/primitives/bounded-map.ts";
+import { setNewest } from "../../base/coordination/primitives/bounded-map.ts";
 import { ConsoleError } from "../terminal/exit.ts";
 import { present } from "../terminal/format.ts";
 import type { Authorizer } from "./authorizer.ts";

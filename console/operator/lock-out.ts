@@ -1,7 +1,7 @@
 /** Exponential backoff after repeated login failures. */
 
-import { setNewest } from "../../coordination/primitives/bounded-map.ts";
-import { backOffMs } from "../../platform/back-off.ts";
+import { setNewest } from "../../base/coordination/primitives/bounded-map.ts";
+import { backOffMs } from "../../base/platform/back-off.ts";
 
 /** Failures allowed without delay, since people mistype. */
 const FREE = 4;

@@ -7,7 +7,7 @@
  */
 import { createHash, randomBytes } from "node:crypto";
 import { setMaxListeners } from "node:events";
-import { setNewest } from "../../coordination/primitives/bounded-map.ts";
+import { setNewest } from "../../base/coordination/primitives/bounded-map.ts";
 import { RefusedError, type Role } from "./role.ts";
 
 /** Maximum lifetime of a session, ms. */

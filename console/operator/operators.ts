@@ -1,5 +1,5 @@
 /** The operators of a mesh and their authenticators. */
-import { isDiskFull } from "../../platform/files/disk-full.ts";
+import { isDiskFull } from "../../base/platform/files/disk-full.ts";
 import { ConsoleError, codeOf } from "../terminal/exit.ts";
 import type { CredentialStore } from "./credential-store.ts";
 import {

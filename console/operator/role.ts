@@ -5,7 +5,7 @@
  *   changes the mesh  ──▶ operate
  *   destructive       ──▶ admin, plus a step-up: the operator's assertion for exactly this command
  */
-import type { Operator } from "../../api/services/threat-api.ts";
+import type { Operator } from "../../base/api/services/threat-api.ts";
 import { ConsoleError } from "../terminal/exit.ts";
 import type { Step } from "./step-digest.ts";
 

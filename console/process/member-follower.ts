@@ -4,7 +4,7 @@ import {
   isLiveCluster,
   namesOfTree,
   type PlacedTree,
-} from "../../coordination/topology/tree.ts";
+} from "../../base/coordination/topology/tree.ts";
 import { CLUSTER_ITSELF, type KnownTree, type MemberChange } from "../dashboard/tree-names.ts";
 
 /** The names of a tree without any member. They are the same for as long as the mesh runs. */

@@ -1,6 +1,6 @@
 /** Remembers where `start` has read each mesh's services from, for `reload --members`. */
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { MemberChanges } from "../../api/named/services.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { MemberChanges } from "../../base/api/named/services.ts";
 
 /** Reads the config file again, and gives its members to the mesh. Rejects, and changes nothing, if that is refused. */
 export type MemberReload = (mesh: Mesh) => Promise<MemberChanges>;

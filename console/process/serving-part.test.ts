@@ -1,5 +1,5 @@
 import { assert, beforeEach, test } from "vitest";
-import type { CircuitStatus } from "../../api/services/circuit-api.ts";
+import type { CircuitStatus } from "../../base/api/services/circuit-api.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { servingPart } from "./serving-part.ts";
 

@@ -1,6 +1,6 @@
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { clusterFails, isWidespread } from "../../coordination/safeguards/failing-parts.ts";
-import { isAtOrBelow } from "../../coordination/topology/address.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import { clusterFails, isWidespread } from "../../base/coordination/safeguards/failing-parts.ts";
+import { isAtOrBelow } from "../../base/coordination/topology/address.ts";
 
 /**
  * The share (0 to 1) of agents still in service in a sector, a cluster or an agent's cluster. Isolating the rest takes

@@ -3,7 +3,7 @@ import { createHash, randomUUID } from "node:crypto";
 import { chmodSync, lstatSync, mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { isGroupDirectory } from "../../platform/files/private-file.ts";
+import { isGroupDirectory } from "../../base/platform/files/private-file.ts";
 import { ConsoleError, EXIT, errorMessageOf } from "../terminal/exit.ts";
 
 /** Longest portable socket path in bytes: Linux allows 107, macOS 103. */

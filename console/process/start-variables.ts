@@ -1,5 +1,5 @@
 /** Remembers the settings that `start` used for each mesh, so that a copy can be started with them. */
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 
 /** Settings as MESH_* variables. */
 export type Variables = Readonly<Record<string, string>>;

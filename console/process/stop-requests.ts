@@ -1,5 +1,5 @@
 /** How the `stop` command reaches whatever runs the mesh. */
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 
 const handlers = new WeakMap<Mesh, () => void>();
 

@@ -1,5 +1,5 @@
 /** Prometheus metrics of named agents, by kind and action. No label has a key. */
-import type { ActionActivity, NamedAgents } from "../../api/named/named-agents.ts";
+import type { ActionActivity, NamedAgents } from "../../base/api/named/named-agents.ts";
 import { familiesText, type HistogramSeries, histogramText, type Labels } from "./metrics-text.ts";
 
 /** Actions that get their own series. The rest share those of {@link OTHER}. */

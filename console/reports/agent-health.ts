@@ -1,7 +1,7 @@
 /** The lines of `health` about agents that are up, but keep crashing or fall behind. */
-import type { MeshStatus } from "../../api/mesh/status-api.ts";
-import type { Incident } from "../../api/services/incident-api.ts";
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import type { MeshStatus } from "../../base/api/mesh/status-api.ts";
+import type { Incident } from "../../base/api/services/incident-api.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
 import { type CheckLine, checkLine } from "../terminal/check-line.ts";
 import { formatDuration, formatNumber, HOUR_MS, shortened } from "../terminal/format.ts";
 import { shownAddress, typedAddress } from "../terminal/names.ts";

@@ -5,9 +5,9 @@
  *   1 can work reach it?   2 is it up, and does it finish its work?   3 follow-up
  */
 
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { kindOfName } from "../../api/named/name.ts";
-import type { Why } from "../../api/services/why-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import { kindOfName } from "../../base/api/named/name.ts";
+import type { Why } from "../../base/api/services/why-api.ts";
 import { formatDuration } from "../terminal/format.ts";
 import { shownAddress, typedAddress } from "../terminal/names.ts";
 import { circuitLine, frozenLine } from "./barriers.ts";

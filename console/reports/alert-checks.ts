@@ -1,7 +1,7 @@
 /** The lines of `health` that alert. They run every 30 s, so none of them lists agents. */
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { AlertCheck, AlertFinding } from "../../api/services/alert-api.ts";
-import { systemClock } from "../../platform/clock.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { AlertCheck, AlertFinding } from "../../base/api/services/alert-api.ts";
+import { systemClock } from "../../base/platform/clock.ts";
 import { backupLine } from "./backup-health.ts";
 import { failedRunLines } from "./failed-runs.ts";
 import { damageLines, type HealthLine, journalLines, storeLines, threatLine } from "./health.ts";

@@ -1,7 +1,7 @@
 /** The line `backups` of `health`. */
 import { existsSync, statSync } from "node:fs";
 import { sep } from "node:path";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import { type CheckLine, checkLine } from "../terminal/check-line.ts";
 import {
   DAY_MS,

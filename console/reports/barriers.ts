@@ -1,10 +1,10 @@
 /** Finds the freezes, circuit breakers and routes that deliberately keep work from a sector, a cluster or an agent. */
 
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { AvoidedRoute } from "../../api/mesh/operation-api.ts";
-import type { CircuitStatus } from "../../api/services/circuit-api.ts";
-import type { Frozen } from "../../api/services/freeze-api.ts";
-import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { AvoidedRoute } from "../../base/api/mesh/operation-api.ts";
+import type { CircuitStatus } from "../../base/api/services/circuit-api.ts";
+import type { Frozen } from "../../base/api/services/freeze-api.ts";
+import type { AgentImpedance } from "../../base/coordination/registry/agent-impedance.ts";
 import {
   isAtOrBelow,
   isInTreePart,
@@ -12,7 +12,7 @@ import {
   isTreeSelection,
   withoutTreeName,
   withTreeName,
-} from "../../coordination/topology/address.ts";
+} from "../../base/coordination/topology/address.ts";
 import { isNameIn } from "../command/named-call.ts";
 import { formatMoment, formatNumber } from "../terminal/format.ts";
 import { shownAddress, typedAddress } from "../terminal/names.ts";

@@ -1,6 +1,6 @@
 /** What the status reports show of spawned children. */
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { AgentCounts } from "../../api/services/live-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { AgentCounts } from "../../base/api/services/live-api.ts";
 import { formatNumber, present } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 

@@ -1,5 +1,5 @@
 /** The line `clock` of `health`. */
-import type { MeshStatus } from "../../api/mesh/status-api.ts";
+import type { MeshStatus } from "../../base/api/mesh/status-api.ts";
 import { type CheckLine, checkLine } from "../terminal/check-line.ts";
 import { formatDuration, formatMoment } from "../terminal/format.ts";
 

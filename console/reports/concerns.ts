@@ -1,15 +1,15 @@
 /** The named agents, devices and services that need an operator's attention, and what to do about them. */
 
-import type { TaskRefusal } from "../../api/actor/delegation.ts";
-import type { ListedAgent } from "../../api/mesh/inspection-api.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { TaskRefusal } from "../../base/api/actor/delegation.ts";
+import type { ListedAgent } from "../../base/api/mesh/inspection-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import {
   type AgentHealth,
   describeRestartEnd,
   type ServiceRestart,
-} from "../../coordination/registry/agent-health.ts";
-import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
-import { isInTreePart, isTreeName } from "../../coordination/topology/address.ts";
+} from "../../base/coordination/registry/agent-health.ts";
+import type { AgentImpedance } from "../../base/coordination/registry/agent-impedance.ts";
+import { isInTreePart, isTreeName } from "../../base/coordination/topology/address.ts";
 import { formatDuration, formatMoment, formatMs, formatNumber } from "../terminal/format.ts";
 import { NAME, shownAddress, typedAddress } from "../terminal/names.ts";
 import { delayOf } from "../terminal/row.ts";

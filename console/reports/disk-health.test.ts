@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { MeshStatus } from "../../api/mesh/status-api.ts";
+import type { MeshStatus } from "../../base/api/mesh/status-api.ts";
 import { diskLines } from "./disk-health.ts";
 
 const linesOf = (journal?: object, uptimeMs = 600_000) =>

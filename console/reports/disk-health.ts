@@ -1,5 +1,5 @@
-import type { MeshStatus } from "../../api/mesh/status-api.ts";
-import { SLOW_SYNC_MS } from "../../api/services/journal-api.ts";
+import type { MeshStatus } from "../../base/api/mesh/status-api.ts";
+import { SLOW_SYNC_MS } from "../../base/api/services/journal-api.ts";
 import { type CheckLine, checkLine } from "../terminal/check-line.ts";
 import { formatBytes, formatMs } from "../terminal/format.ts";
 

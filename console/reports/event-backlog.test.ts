@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { MeshStatus } from "../../api/mesh/status-api.ts";
-import type { EventBacklog } from "../../api/services/backlog-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { MeshStatus } from "../../base/api/mesh/status-api.ts";
+import type { EventBacklog } from "../../base/api/services/backlog-api.ts";
 import { eventHealthLines, replayRefusalOf } from "./event-backlog.ts";
 
 function backlog(ageMs: number, more: Partial<EventBacklog> = {}): EventBacklog {

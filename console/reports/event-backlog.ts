@@ -1,9 +1,9 @@
 /** The events of `ctx.emit` that wait or have failed, as `status`, `health` and `dead-letters` describe them. */
-import type { DeadLetter } from "../../api/mesh/dead-letter-api.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
-import type { MeshStatus } from "../../api/mesh/status-api.ts";
-import type { BacklogStatus, EventBacklog } from "../../api/services/backlog-api.ts";
+import type { DeadLetter } from "../../base/api/mesh/dead-letter-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { EmittedEvent } from "../../base/api/mesh/mesh-events.ts";
+import type { MeshStatus } from "../../base/api/mesh/status-api.ts";
+import type { BacklogStatus, EventBacklog } from "../../base/api/services/backlog-api.ts";
 import { type CheckLine, checkLine } from "../terminal/check-line.ts";
 import {
   formatCount,

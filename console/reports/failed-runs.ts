@@ -1,7 +1,7 @@
 /** The line `failed runs` of `health`. */
-import type { DeadLetter } from "../../api/mesh/dead-letter-api.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { RunSummary, Runs } from "../../api/named/runs.ts";
+import type { DeadLetter } from "../../base/api/mesh/dead-letter-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { RunSummary, Runs } from "../../base/api/named/runs.ts";
 import { type CheckLine, checkLine } from "../terminal/check-line.ts";
 import { shownAddress } from "../terminal/names.ts";
 

@@ -1,5 +1,5 @@
 /** The line `dead letters` of `health`. */
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import { type CheckLine, checkLine } from "../terminal/check-line.ts";
 import { formatCount, formatNumber } from "../terminal/format.ts";
 

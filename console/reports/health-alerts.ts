@@ -1,4 +1,4 @@
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 
 /** Lets the checks of `health` raise the mesh's alerts, and returns the mesh. The checks load at their first use. */
 export function withHealthAlerts(mesh: Mesh): Mesh {

@@ -3,12 +3,12 @@
  * the workers' counters, the conflict log and the data directory, and never queries an agent.
  */
 
-import type { ListedAgent } from "../../api/mesh/inspection-api.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { MeshStatus } from "../../api/mesh/status-api.ts";
-import type { KindActivity } from "../../api/named/named-agents.ts";
-import type { RecordedConflict } from "../../api/services/conflict-api.ts";
-import { BY_OPERATOR } from "../../api/services/incident-api.ts";
+import type { ListedAgent } from "../../base/api/mesh/inspection-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { MeshStatus } from "../../base/api/mesh/status-api.ts";
+import type { KindActivity } from "../../base/api/named/named-agents.ts";
+import type { RecordedConflict } from "../../base/api/services/conflict-api.ts";
+import { BY_OPERATOR } from "../../base/api/services/incident-api.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import { isNameIn } from "../command/named-call.ts";
 import { type CheckLine, checkLine } from "../terminal/check-line.ts";

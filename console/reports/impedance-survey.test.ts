@@ -1,19 +1,19 @@
 import { assert, test } from "vitest";
-import type { ActorContext } from "../../api/actor/context.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { readRow } from "../../coordination/registry/agent-impedance.ts";
-import { ACTIVE } from "../../coordination/registry/agent-state.ts";
-import { createCapabilityTable } from "../../coordination/registry/capability.ts";
-import { heartbeat } from "../../coordination/registry/heartbeat.ts";
+import type { ActorContext } from "../../base/api/actor/context.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import { readRow } from "../../base/coordination/registry/agent-impedance.ts";
+import { ACTIVE } from "../../base/coordination/registry/agent-state.ts";
+import { createCapabilityTable } from "../../base/coordination/registry/capability.ts";
+import { heartbeat } from "../../base/coordination/registry/heartbeat.ts";
 import {
   observeProcessing,
   reportLatency,
   seedProfile,
-} from "../../coordination/registry/profile.ts";
-import { createRegistry, registryBytes } from "../../coordination/registry/registry.ts";
-import { LastingScores } from "../../coordination/safeguards/lasting-scores.ts";
-import { impedanceClassName } from "../../coordination/topology/impedance-class.ts";
-import { createTopology } from "../../coordination/topology/topology.ts";
+} from "../../base/coordination/registry/profile.ts";
+import { createRegistry, registryBytes } from "../../base/coordination/registry/registry.ts";
+import { LastingScores } from "../../base/coordination/safeguards/lasting-scores.ts";
+import { impedanceClassName } from "../../base/coordination/topology/impedance-class.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
 import traceAgent, {
   configure,
   type TraceSample,

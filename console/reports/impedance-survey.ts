@@ -4,8 +4,8 @@
  * spikes are ignored by using each agent's minimum score over the last minutes.
  */
 
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { AgentImpedance } from "../../base/coordination/registry/agent-impedance.ts";
 
 /** A cluster whose mean is far above the mean expected from its agents' classes. */
 export interface HighCluster {

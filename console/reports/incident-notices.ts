@@ -1,6 +1,6 @@
 /** The incidents of a mesh as lines for a prompt. */
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { Incident } from "../../api/services/incident-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { Incident } from "../../base/api/services/incident-api.ts";
 import { shortened } from "../terminal/format.ts";
 import { shownAddress } from "../terminal/names.ts";
 import { RateLimitedLines } from "../terminal/rate-limited-lines.ts";

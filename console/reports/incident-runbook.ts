@@ -8,19 +8,19 @@
  * A deliberately frozen sector is not a failure, so the runbook reports the freeze and ends.
  */
 
-import type { Inspection } from "../../api/mesh/inspection-api.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { CircuitStatus } from "../../api/services/circuit-api.ts";
-import type { Frozen } from "../../api/services/freeze-api.ts";
-import type { Why } from "../../api/services/why-api.ts";
-import type { ClusterSummary } from "../../coordination/registry/summary.ts";
+import type { Inspection } from "../../base/api/mesh/inspection-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { CircuitStatus } from "../../base/api/services/circuit-api.ts";
+import type { Frozen } from "../../base/api/services/freeze-api.ts";
+import type { Why } from "../../base/api/services/why-api.ts";
+import type { ClusterSummary } from "../../base/coordination/registry/summary.ts";
 import {
   clusterFails,
   isWidespread,
   SILENT_MS,
-} from "../../coordination/safeguards/failing-parts.ts";
-import { isAtOrBelow } from "../../coordination/topology/address.ts";
-import { systemClock } from "../../platform/clock.ts";
+} from "../../base/coordination/safeguards/failing-parts.ts";
+import { isAtOrBelow } from "../../base/coordination/topology/address.ts";
+import { systemClock } from "../../base/platform/clock.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import type { Step } from "../operator/step-digest.ts";
 import { formatDuration, formatNumber, formatShare, HOUR_MS } from "../terminal/format.ts";

@@ -1,11 +1,11 @@
 /** What `inspect` shows of one address. */
 
-import { formatError } from "../../api/actor/error-details.ts";
-import type { Inspection } from "../../api/mesh/inspection-api.ts";
-import type { Children, SupervisionPolicy } from "../../api/mesh/supervision.ts";
-import type { Frozen } from "../../api/services/freeze-api.ts";
-import type { Incident } from "../../api/services/incident-api.ts";
-import type { LeadReport } from "../../api/services/roles-api.ts";
+import { formatError } from "../../base/api/actor/error-details.ts";
+import type { Inspection } from "../../base/api/mesh/inspection-api.ts";
+import type { Children, SupervisionPolicy } from "../../base/api/mesh/supervision.ts";
+import type { Frozen } from "../../base/api/services/freeze-api.ts";
+import type { Incident } from "../../base/api/services/incident-api.ts";
+import type { LeadReport } from "../../base/api/services/roles-api.ts";
 import {
   formatBytes,
   formatCount,

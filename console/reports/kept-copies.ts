@@ -1,7 +1,7 @@
 /** Counts a data directory's backups and frozen files, with their ages, and measures its conflict log. */
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { backupsOf, logFiles } from "../../platform/files/data-paths.ts";
+import { backupsOf, logFiles } from "../../base/platform/files/data-paths.ts";
 
 /** Copies of one kind. */
 export interface Copies {

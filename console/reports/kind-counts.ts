@@ -1,7 +1,7 @@
 /** The numbers of named agents by kind. */
 
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { withinMs } from "../../platform/promises.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import { withinMs } from "../../base/platform/promises.ts";
 import { formatNumber } from "../terminal/format.ts";
 
 /** By kind. `stored` is null while the store does not answer. */

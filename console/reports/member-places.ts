@@ -1,12 +1,12 @@
 /** How full the groups and roles with `max` are. */
-import type { Topology } from "../../coordination/topology/topology.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
 import {
   hasAgentAt,
   hasLivePlaces,
   type PlacedTree,
   roleAt,
   rowsOfPart,
-} from "../../coordination/topology/tree.ts";
+} from "../../base/coordination/topology/tree.ts";
 import { formatNumber } from "../terminal/format.ts";
 
 const MAX_LISTED_GROUPS = 4;

@@ -1,13 +1,13 @@
 /** Prometheus metrics of a mesh. The finest labels are the sector or role, the action and the service, so cardinality does not grow with the agents. */
 
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { NodesStatus } from "../../api/mesh/node-api.ts";
-import type { WorkerStatus } from "../../api/mesh/status-api.ts";
-import { keyOfName, kindOfName } from "../../api/named/name.ts";
-import type { Kpi } from "../../coordination/kpis/kpi.ts";
-import { splitCamelCase } from "../../coordination/primitives/values.ts";
-import { MODES } from "../../coordination/safeguards/operating-mode.ts";
-import { systemClock } from "../../platform/clock.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { NodesStatus } from "../../base/api/mesh/node-api.ts";
+import type { WorkerStatus } from "../../base/api/mesh/status-api.ts";
+import { keyOfName, kindOfName } from "../../base/api/named/name.ts";
+import type { Kpi } from "../../base/coordination/kpis/kpi.ts";
+import { splitCamelCase } from "../../base/coordination/primitives/values.ts";
+import { MODES } from "../../base/coordination/safeguards/operating-mode.ts";
+import { systemClock } from "../../base/platform/clock.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import { actionMetrics } from "./action-metrics.ts";
 import { type KindTable, kindsOf } from "./kind-counts.ts";

@@ -1,9 +1,9 @@
 /** Status report of a kind (`service:*`), of a role or group of the tree, or of one agent. */
 
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { kindOfName } from "../../api/named/name.ts";
-import type { UnreadableStates } from "../../api/named/named-agents.ts";
-import { isTreeName, isTreeSelection } from "../../coordination/topology/address.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import { kindOfName } from "../../base/api/named/name.ts";
+import type { UnreadableStates } from "../../base/api/named/named-agents.ts";
+import { isTreeName, isTreeSelection } from "../../base/coordination/topology/address.ts";
 import { formatMs, formatNumber } from "../terminal/format.ts";
 import { shownAddress } from "../terminal/names.ts";
 import { delayOf } from "../terminal/row.ts";

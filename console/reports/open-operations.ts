@@ -1,7 +1,7 @@
 /** The operations that wait or run, for `operations`, `status` and the prompt. */
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { OpenOperation } from "../../api/mesh/operation-api.ts";
-import { wallClock } from "../../platform/clock.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { OpenOperation } from "../../base/api/mesh/operation-api.ts";
+import { wallClock } from "../../base/platform/clock.ts";
 import { localDateOf } from "../command/local-time.ts";
 import { formatDuration, formatMoment } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";

@@ -1,7 +1,7 @@
 /** Renders operation results and forecasts. */
 
-import type { Forecast, LeftOut, SkipCounts } from "../../api/mesh/operation-api.ts";
-import { describeLeftOut, describeSkips } from "../../api/mesh/skip-counts.ts";
+import type { Forecast, LeftOut, SkipCounts } from "../../base/api/mesh/operation-api.ts";
+import { describeLeftOut, describeSkips } from "../../base/api/mesh/skip-counts.ts";
 import {
   formatCount,
   formatDuration,

@@ -4,7 +4,7 @@
  * values.
  */
 
-import type { Verb } from "../../api/actor/message.ts";
+import type { Verb } from "../../base/api/actor/message.ts";
 import type {
   CascadePhase,
   CascadeResult,
@@ -15,10 +15,10 @@ import type {
   RefusalReport,
   SkipCounts,
   TierReceipt,
-} from "../../api/mesh/operation-api.ts";
-import { addSkipCounts } from "../../api/mesh/skip-counts.ts";
-import type { MomentQuantiles } from "../../api/services/live-api.ts";
-import type { QuorumDecision } from "../../coordination/planning/quorum.ts";
+} from "../../base/api/mesh/operation-api.ts";
+import { addSkipCounts } from "../../base/api/mesh/skip-counts.ts";
+import type { MomentQuantiles } from "../../base/api/services/live-api.ts";
+import type { QuorumDecision } from "../../base/coordination/planning/quorum.ts";
 
 /** Maximum conflicts, and refusals, listed in a document. All of them are counted. */
 const MAX_CONFLICTS = 20;

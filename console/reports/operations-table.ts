@@ -1,5 +1,5 @@
 /** The table of `operations`. */
-import type { OpenOperation, ScheduleStatus } from "../../api/mesh/open-operations-api.ts";
+import type { OpenOperation, ScheduleStatus } from "../../base/api/mesh/open-operations-api.ts";
 import { formatDuration, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 import { type Columns, tableOf } from "../terminal/table.ts";

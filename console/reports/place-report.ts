@@ -1,10 +1,10 @@
 /** Status report of one sector or cluster: figures, anomalies and a recommendation. */
 
-import { MeshError } from "../../api/actor/errors.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
-import type { ClusterSummary } from "../../coordination/registry/summary.ts";
-import { isAtOrBelow, withoutTreeName } from "../../coordination/topology/address.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { AgentImpedance } from "../../base/coordination/registry/agent-impedance.ts";
+import type { ClusterSummary } from "../../base/coordination/registry/summary.ts";
+import { isAtOrBelow, withoutTreeName } from "../../base/coordination/topology/address.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 import { type Barrier, barrierLines, barriersOf } from "./barriers.ts";

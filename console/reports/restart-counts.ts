@@ -1,5 +1,5 @@
 /** Shows an agent's own restarts apart from those of its children. */
-import type { ListedAgent } from "../../api/mesh/inspection-api.ts";
+import type { ListedAgent } from "../../base/api/mesh/inspection-api.ts";
 import { formatCount } from "../terminal/format.ts";
 
 /** The restarts at or below an agent, and its spawned descendants' part of them. */

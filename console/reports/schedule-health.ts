@@ -1,5 +1,5 @@
 /** The lines `schedules` and `silent schedules` of `health`. */
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import { type CheckLine, checkLine } from "../terminal/check-line.ts";
 import { formatDay, formatNumber } from "../terminal/format.ts";
 import { typedId } from "./open-operations.ts";

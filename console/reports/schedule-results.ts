@@ -1,5 +1,5 @@
 /** A schedule's last result in words, for `operations` and `health`. */
-import type { ScheduleOutcome, ScheduleStatus } from "../../api/mesh/open-operations-api.ts";
+import type { ScheduleOutcome, ScheduleStatus } from "../../base/api/mesh/open-operations-api.ts";
 import { formatDay, formatNumber, present, shortened } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";

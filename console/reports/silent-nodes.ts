@@ -1,6 +1,6 @@
-import type { ListedAgent } from "../../api/mesh/inspection-api.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { NodeOutage, NodesStatus } from "../../api/mesh/node-api.ts";
+import type { ListedAgent } from "../../base/api/mesh/inspection-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { NodeOutage, NodesStatus } from "../../base/api/mesh/node-api.ts";
 import { formatDuration, formatMoment } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 

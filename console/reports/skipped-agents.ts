@@ -1,4 +1,4 @@
-import type { RestartResult } from "../../api/services/restart-api.ts";
+import type { RestartResult } from "../../base/api/services/restart-api.ts";
 import { formatCount } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";

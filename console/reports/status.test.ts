@@ -1,8 +1,8 @@
 import { assert, describe, test } from "vitest";
-import type { TrustStatus } from "../../api/services/trust-api.ts";
-import { modeOf } from "../../coordination/safeguards/operating-mode.ts";
+import type { TrustStatus } from "../../base/api/services/trust-api.ts";
+import { modeOf } from "../../base/coordination/safeguards/operating-mode.ts";
+import { REFUSALS } from "../../base/trust/lanes/trust-plan.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
-import { REFUSALS } from "../../trust/lanes/trust-plan.ts";
 import { createStyle } from "../terminal/style.ts";
 import { renderStatus, statusDocument } from "./status.ts";
 

@@ -1,7 +1,7 @@
 /** The current status of a mesh, as a text box and as a JSON document. */
 
-import type { MeshStatus, WorkerStatus } from "../../api/mesh/status-api.ts";
-import { modeOf, type OperatingMode } from "../../coordination/safeguards/operating-mode.ts";
+import type { MeshStatus, WorkerStatus } from "../../base/api/mesh/status-api.ts";
+import { modeOf, type OperatingMode } from "../../base/coordination/safeguards/operating-mode.ts";
 import { box } from "../terminal/box.ts";
 import {
   formatDuration,

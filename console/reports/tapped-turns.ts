@@ -5,7 +5,7 @@ import type {
   TappedSend,
   TappedTurn,
   TurnEnd,
-} from "../../api/services/tap-api.ts";
+} from "../../base/api/services/tap-api.ts";
 import { formatCount, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";

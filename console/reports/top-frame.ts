@@ -1,11 +1,11 @@
 /** One frame of `top`: mesh and worker activity, and the top rows by a column. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { WorkerStatus } from "../../api/mesh/status-api.ts";
-import type { RankedAgent } from "../../api/named/named-agents.ts";
-import { SHORTEST_RATE_MS } from "../../coordination/primitives/count-rates.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { WorkerStatus } from "../../base/api/mesh/status-api.ts";
+import type { RankedAgent } from "../../base/api/named/named-agents.ts";
+import { SHORTEST_RATE_MS } from "../../base/coordination/primitives/count-rates.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import { formatBytes, formatDuration, formatNumber, formatShare } from "../terminal/format.ts";
 import { shownAddress } from "../terminal/names.ts";

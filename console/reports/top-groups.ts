@@ -1,8 +1,8 @@
 /** The cluster and sector lists of `top`: their agents' load, worst first. */
 
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { CircuitState } from "../../api/services/circuit-api.ts";
-import type { GroupLevel, GroupLoad } from "../../api/services/live-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { CircuitState } from "../../base/api/services/circuit-api.ts";
+import type { GroupLevel, GroupLoad } from "../../base/api/services/live-api.ts";
 import { formatMs, formatNumber } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 import type { Columns } from "../terminal/table.ts";

@@ -1,4 +1,4 @@
-import { defined } from "../../coordination/primitives/values.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import { type FrontEnd, print, printJson, styleOf } from "../command/front-end.ts";
 import { LiveView } from "../command/live-view.ts";
 import type { MeshConnection } from "../command/mesh-connection.ts";

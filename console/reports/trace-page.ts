@@ -1,6 +1,6 @@
 /** Renders an operation trace: its slowest paths, one per line, with times relative to the start. */
 
-import type { OperationTrace, PathOutcome } from "../../api/services/trace-api.ts";
+import type { OperationTrace, PathOutcome } from "../../base/api/services/trace-api.ts";
 import { formatCount, formatMoment, formatMs, formatNumber } from "../terminal/format.ts";
 import { shownAddress } from "../terminal/names.ts";
 import type { Style } from "../terminal/style.ts";

@@ -1,7 +1,7 @@
 /** Prometheus metrics by group, role and schedule. No label has a cluster's number or an agent's key. */
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { Live } from "../../api/services/live-api.ts";
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { Live } from "../../base/api/services/live-api.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
 import type { Families, Labels } from "./metrics-text.ts";
 
 /** Pairs of a group and a role that get their own series. Schedules have the same limit. */

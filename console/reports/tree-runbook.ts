@@ -5,8 +5,8 @@
  *   1 can work reach it?   2 are its agents up, and do they finish their work?   3 follow-up
  */
 
-import type { ListedAgent } from "../../api/mesh/inspection-api.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { ListedAgent } from "../../base/api/mesh/inspection-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import { formatNumber } from "../terminal/format.ts";
 import { checkReachable, checkWork, proposal, REACHED, WORKS } from "./agent-runbook.ts";
 import { avoidedRegions, freezeFinder, frozenLine } from "./barriers.ts";

@@ -1,10 +1,10 @@
 /** The tree of the mesh as summaries: what each sector, cluster and agent is doing. */
 
-import { UnknownActorError } from "../../api/actor/errors.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { ChildSummary } from "../../api/mesh/supervision.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { withoutTreeName } from "../../coordination/topology/address.ts";
+import { UnknownActorError } from "../../base/api/actor/errors.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { ChildSummary } from "../../base/api/mesh/supervision.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { withoutTreeName } from "../../base/coordination/topology/address.ts";
 import { formatNumber } from "../terminal/format.ts";
 import { type Branch, outline } from "../terminal/outline.ts";
 import {

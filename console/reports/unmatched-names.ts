@@ -1,4 +1,4 @@
-import type { EngineStatus } from "../../api/named/services.ts";
+import type { EngineStatus } from "../../base/api/named/services.ts";
 
 /** The end of a line about an engine. A misspelled name in `except` would otherwise get its container restarted unnoticed. */
 export function unmatchedRemark({ unmatched }: EngineStatus): string {

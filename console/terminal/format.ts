@@ -1,6 +1,6 @@
 /** Locale-independent formatting of numbers and times for the whole console. */
 
-import { wallClock } from "../../platform/clock.ts";
+import { wallClock } from "../../base/platform/clock.ts";
 
 const MINUTE_MS = 60_000;
 export const HOUR_MS = 3_600_000;

@@ -1,5 +1,5 @@
 /** Names of named agents on a terminal. Their keys are users' text, and may contain anything. */
-import { isRecord } from "../../coordination/primitives/values.ts";
+import { isRecord } from "../../base/coordination/primitives/values.ts";
 import { escapeControls } from "./text-width.ts";
 
 /** The start of `kind:key`. */

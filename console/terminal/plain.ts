@@ -1,6 +1,6 @@
 /** Converts any value to JSON-safe data, because agents' messages and states may hold values that JSON lacks. */
 
-import { MeshError } from "../../api/actor/errors.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
 import { MAX_DEPTH as MAX_VALUE_DEPTH } from "../../mailbox/values/max-depth.ts";
 
 /** Any value that an agent can send, inside the result of a command. */

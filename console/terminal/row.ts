@@ -1,8 +1,8 @@
 /** Renders rows of the agent registry. */
 
-import type { ListedAgent } from "../../api/mesh/inspection-api.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { totalDelayMs } from "../../coordination/registry/agent-impedance.ts";
+import type { ListedAgent } from "../../base/api/mesh/inspection-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import { totalDelayMs } from "../../base/coordination/registry/agent-impedance.ts";
 import { formatMoment, formatMs, formatNumber, formatRatio } from "./format.ts";
 import { shownAddress } from "./names.ts";
 import { type Style, styleState } from "./style.ts";

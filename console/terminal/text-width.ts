@@ -1,6 +1,6 @@
 /** Measures, truncates and escapes text for terminals. */
 import { stripVTControlCharacters } from "node:util";
-import { harmlessJson } from "../../platform/logging/terminal-safe-json.ts";
+import { harmlessJson } from "../../base/platform/logging/terminal-safe-json.ts";
 
 /** Width of a line without colour codes. Assumes one column per character, which is true of our own output. */
 export function visibleLength(line: string): number {

@@ -6,7 +6,7 @@
 export class AuthorizedMessage {
   /** Names of the capabilities that the handler must have; may be empty. */
   readonly requires: readonly string[];
-  /** The capability token (`trust/crypto/token-chain.ts`), if any. */
+  /** The capability token (`base/trust/crypto/token-chain.ts`), if any. */
   readonly token: Uint8Array | undefined;
   readonly message: unknown;
 

@@ -1,4 +1,4 @@
-import { MeshError } from "../../api/actor/errors.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
 import type { CallOptions, Outcome } from "../orchestrator/open-operations.ts";
 import type { OperationResult } from "../orchestrator/operation-entry.ts";
 import type { AgendaRecord } from "./agenda-record.ts";

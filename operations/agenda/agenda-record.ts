@@ -1,9 +1,13 @@
 /** What the agenda stores: the operations that wait or are remembered, and how far each schedule has come. */
 
 import type { OperationRequestFacts } from "../../actors/sending/shared-payloads.ts";
-import type { ScheduleOutcome } from "../../api/mesh/open-operations-api.ts";
-import type { AgentSelection, CascadeOptions, Operation } from "../../api/mesh/operation-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+import type { ScheduleOutcome } from "../../base/api/mesh/open-operations-api.ts";
+import type {
+  AgentSelection,
+  CascadeOptions,
+  Operation,
+} from "../../base/api/mesh/operation-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import { emptyRecord, storedRecordIn } from "../orchestrator/operation-record.ts";
 import type { Asked } from "../orchestrator/operation-request.ts";
 import type { PlainResult } from "../orchestrator/plain-result.ts";

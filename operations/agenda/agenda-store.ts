@@ -1,5 +1,5 @@
 import type { OperationRequestFacts } from "../../actors/sending/shared-payloads.ts";
-import { MeshError, PayloadTooLargeError } from "../../api/actor/errors.ts";
+import { MeshError, PayloadTooLargeError } from "../../base/api/actor/errors.ts";
 import { changes } from "../orchestrator/operation-plan.ts";
 import {
   type AgendaItem,

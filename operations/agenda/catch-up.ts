@@ -1,10 +1,10 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { kindOfName } from "../../api/named/name.ts";
-import { isVacantPlace } from "../../coordination/registry/place-departures.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
-import { wallNowMs } from "../../platform/clock.ts";
-import { logFailure } from "../../platform/log-failure.ts";
-import { Deferred } from "../../platform/promises.ts";
+import { kindOfName } from "../../base/api/named/name.ts";
+import { isVacantPlace } from "../../base/coordination/registry/place-departures.ts";
+import { isNamedRow } from "../../base/coordination/topology/topology.ts";
+import { wallNowMs } from "../../base/platform/clock.ts";
+import { logFailure } from "../../base/platform/log-failure.ts";
+import { Deferred } from "../../base/platform/promises.ts";
 import type { Forecasts } from "../orchestrator/forecasts.ts";
 import type { OpenOperations } from "../orchestrator/open-operations.ts";
 import { OperationEntry } from "../orchestrator/operation-entry.ts";

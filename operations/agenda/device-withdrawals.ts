@@ -1,9 +1,9 @@
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { coordinatorOf } from "../../coordination/topology/topology.ts";
-import { wallNowMs } from "../../platform/clock.ts";
-import { logFailure } from "../../platform/log-failure.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { coordinatorOf } from "../../base/coordination/topology/topology.ts";
+import { wallNowMs } from "../../base/platform/clock.ts";
+import { logFailure } from "../../base/platform/log-failure.ts";
 import { type AgendaRecord, keyOf, type Withdrawal } from "./agenda-record.ts";
 import type { AgendaStore } from "./agenda-store.ts";
 

@@ -1,11 +1,11 @@
 import { checkSendOptions } from "../../actors/sending/send-options.ts";
 import type { Spans } from "../../actors/sending/spans.ts";
-import { MeshStoppedError } from "../../api/actor/errors.ts";
-import type { GatherResult } from "../../api/mesh/operation-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import type { Span } from "../../platform/logging/telemetry.ts";
-import { pauseOn } from "../../platform/promises.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
+import { MeshStoppedError } from "../../base/api/actor/errors.ts";
+import type { GatherResult } from "../../base/api/mesh/operation-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import type { Span } from "../../base/platform/logging/telemetry.ts";
+import { pauseOn } from "../../base/platform/promises.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import type { CallOptions, OpenOperations } from "../orchestrator/open-operations.ts";
 import type { OperationRequest } from "../orchestrator/operation-attempt.ts";
 import type { OperationEntry, OperationResult } from "../orchestrator/operation-entry.ts";

@@ -1,9 +1,9 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import { wallNowMs } from "../../platform/clock.ts";
-import { logFailure } from "../../platform/log-failure.ts";
-import { isThenable, pauseOn } from "../../platform/promises.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import { wallNowMs } from "../../base/platform/clock.ts";
+import { logFailure } from "../../base/platform/log-failure.ts";
+import { isThenable, pauseOn } from "../../base/platform/promises.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import type { OpenOperations, Outcome } from "../orchestrator/open-operations.ts";
 import { differenceOf } from "../orchestrator/operation-request.ts";
 import type { AgendaNodes } from "./agenda-nodes.ts";

@@ -1,5 +1,5 @@
 import { deflateRawSync, inflateRawSync } from "node:zlib";
-import { bytesOfRows, rowsOfBytes } from "../../coordination/primitives/bitmap.ts";
+import { bytesOfRows, rowsOfBytes } from "../../base/coordination/primitives/bitmap.ts";
 import type { MissingAgents } from "./agenda-record.ts";
 
 /** The agents that have yet to catch up on one operation. A named agent is kept by its name, because rows are reused. */

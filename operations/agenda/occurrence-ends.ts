@@ -1,10 +1,10 @@
-import { thrownMessage } from "../../api/actor/error-details.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { Clock } from "../../api/actor/ports.ts";
-import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
-import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
-import type { ScheduleOutcome } from "../../api/mesh/open-operations-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+import { thrownMessage } from "../../base/api/actor/error-details.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { Clock } from "../../base/api/actor/ports.ts";
+import type { MeshEvents } from "../../base/api/mesh/mesh-events.ts";
+import type { MeshListeners } from "../../base/api/mesh/mesh-listeners.ts";
+import type { ScheduleOutcome } from "../../base/api/mesh/open-operations-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import { codeOf, type Outcome } from "../orchestrator/open-operations.ts";
 import { fromPlain, toPlain } from "../orchestrator/plain-result.ts";
 import type { AgendaRecord, StoredEnd } from "./agenda-record.ts";

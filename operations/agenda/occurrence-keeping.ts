@@ -1,6 +1,6 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import { wallNowMs, wallOffsetMs } from "../../platform/clock.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import { wallNowMs, wallOffsetMs } from "../../base/platform/clock.ts";
 import { codeOf, type OpenOperations, type Outcome } from "../orchestrator/open-operations.ts";
 import type { OperationEntry, OperationResult } from "../orchestrator/operation-entry.ts";
 import { type AgendaRecord, keyOf, windowEndOf } from "./agenda-record.ts";

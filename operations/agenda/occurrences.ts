@@ -1,10 +1,10 @@
 /** Makes the records of a schedule's occurrences. */
 
-import { thrownMessage } from "../../api/actor/error-details.ts";
-import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { Deferred, isThenable } from "../../platform/promises.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
+import { thrownMessage } from "../../base/api/actor/error-details.ts";
+import { InvalidOptionError, MeshError } from "../../base/api/actor/errors.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { Deferred, isThenable } from "../../base/platform/promises.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import { MAX_WINDOW_MS } from "../orchestrator/operation-plan.ts";
 import type { Selector } from "../orchestrator/selection.ts";
 import type { AgendaRecord } from "./agenda-record.ts";

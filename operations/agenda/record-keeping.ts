@@ -1,8 +1,8 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
-import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
+import { MeshError, MeshStoppedError } from "../../base/api/actor/errors.ts";
+import type { MeshEvents } from "../../base/api/mesh/mesh-events.ts";
+import { wallNowMs } from "../../base/platform/clock.ts";
 import { aheadMsOf } from "../../mailbox/operation-frame.ts";
-import { wallNowMs } from "../../platform/clock.ts";
 import type { Gather } from "../orchestrator/gather.ts";
 import {
   codeOf,

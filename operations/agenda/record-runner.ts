@@ -1,10 +1,10 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import type { MeshError } from "../../api/actor/errors.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { wallNowMs } from "../../platform/clock.ts";
-import { logFailure } from "../../platform/log-failure.ts";
-import { pauseOn } from "../../platform/promises.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
+import type { MeshError } from "../../base/api/actor/errors.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { wallNowMs } from "../../base/platform/clock.ts";
+import { logFailure } from "../../base/platform/log-failure.ts";
+import { pauseOn } from "../../base/platform/promises.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import type { CallOptions } from "../orchestrator/open-operations.ts";
 import type { OperationEntry, OperationResult } from "../orchestrator/operation-entry.ts";
 import type { Selector } from "../orchestrator/selection.ts";

@@ -1,9 +1,9 @@
-import { MeshError } from "../../api/actor/errors.ts";
-import type { Clock } from "../../api/actor/ports.ts";
-import type { GatherResult, Operation } from "../../api/mesh/operation-api.ts";
-import type { Arrival } from "../../coordination/planning/arrival-time.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { wallNowMs, wallOffsetMs } from "../../platform/clock.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { Clock } from "../../base/api/actor/ports.ts";
+import type { GatherResult, Operation } from "../../base/api/mesh/operation-api.ts";
+import type { Arrival } from "../../base/coordination/planning/arrival-time.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { wallNowMs, wallOffsetMs } from "../../base/platform/clock.ts";
 import type { OperationEntry, OperationResult } from "../orchestrator/operation-entry.ts";
 import {
   MAX_WINDOW_MS,

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { thrownMessage } from "../../api/actor/error-details.ts";
+import { thrownMessage } from "../../base/api/actor/error-details.ts";
 import { type AgendaRecord, type ScheduleMark, windowEndOf } from "./agenda-record.ts";
 import type { AgendaStore } from "./agenda-store.ts";
 import { MAX_ENDS, type OccurrenceEnds } from "./occurrence-ends.ts";

@@ -1,8 +1,8 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
-import type { ScheduleStatus } from "../../api/mesh/open-operations-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { wallNowMs } from "../../platform/clock.ts";
+import { InvalidOptionError, MeshError } from "../../base/api/actor/errors.ts";
+import type { ScheduleStatus } from "../../base/api/mesh/open-operations-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { wallNowMs } from "../../base/platform/clock.ts";
 import { type AgendaRecord, dueDateOf, type ScheduleMark } from "./agenda-record.ts";
 import type { DeviceWithdrawals } from "./device-withdrawals.ts";
 import type { InheritedOccurrences } from "./inherited-occurrences.ts";

@@ -1,5 +1,5 @@
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
+import { isNamedRow } from "../../base/coordination/topology/topology.ts";
 import { type ActsAheadPorts, checkActsAhead } from "../orchestrator/acts-ahead.ts";
 import { type Forecasts, questionOf } from "../orchestrator/forecasts.ts";
 import { defaultQuorum, planGather, planOperation } from "../orchestrator/operation-plan.ts";

@@ -1,10 +1,10 @@
 /** Decides whether a call becomes a record, and whether its event is a new one. */
 
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
-import type { CascadeStrategy, Operation } from "../../api/mesh/operation-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { wallNowMs, wallOffsetMs } from "../../platform/clock.ts";
+import { InvalidOptionError, MeshError } from "../../base/api/actor/errors.ts";
+import type { CascadeStrategy, Operation } from "../../base/api/mesh/operation-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { wallNowMs, wallOffsetMs } from "../../base/platform/clock.ts";
 import {
   changes,
   defaultQuorum,

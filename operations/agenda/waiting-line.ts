@@ -1,7 +1,7 @@
-import { MeshError } from "../../api/actor/errors.ts";
-import type { Clock } from "../../api/actor/ports.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { wallOffsetMs } from "../../platform/clock.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { Clock } from "../../base/api/actor/ports.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { wallOffsetMs } from "../../base/platform/clock.ts";
 import type { OperationEntry } from "../orchestrator/operation-entry.ts";
 import { type AgendaRecord, dueDateOf, keyOf } from "./agenda-record.ts";
 import { LOAD_MS, type SelectionSurveys, type Survey } from "./selection-survey.ts";

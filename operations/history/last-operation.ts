@@ -1,6 +1,6 @@
-import { addSkipCounts, describeSkips } from "../../api/mesh/skip-counts.ts";
-import type { EndedOperation, LastOperation } from "../../api/services/live-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+import { addSkipCounts, describeSkips } from "../../base/api/mesh/skip-counts.ts";
+import type { EndedOperation, LastOperation } from "../../base/api/services/live-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import { combinedOutcome } from "../orchestrator/cascade-outcome.ts";
 import { type Ended, missedQuorumOf } from "../orchestrator/ended.ts";
 import type { Gather } from "../orchestrator/gather.ts";

@@ -1,5 +1,5 @@
 import { operationIdOf } from "../../actors/sending/shared-payloads.ts";
-import type { LatestOperation } from "../../api/services/live-api.ts";
+import type { LatestOperation } from "../../base/api/services/live-api.ts";
 import type { Gather } from "../orchestrator/gather.ts";
 import { targetMsOf } from "../orchestrator/waiting.ts";
 

@@ -1,10 +1,10 @@
-import type { Clock } from "../../api/actor/ports.ts";
-import { Listeners } from "../../api/mesh/listeners.ts";
-import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
-import type { LiveEvent, LiveEvents } from "../../api/services/live-api.ts";
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { wallNowMs } from "../../platform/clock.ts";
+import type { Clock } from "../../base/api/actor/ports.ts";
+import { Listeners } from "../../base/api/mesh/listeners.ts";
+import type { MeshEvents } from "../../base/api/mesh/mesh-events.ts";
+import type { LiveEvent, LiveEvents } from "../../base/api/services/live-api.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { wallNowMs } from "../../base/platform/clock.ts";
 
 /** Maximum events that are kept of each name, so that a burst of one does not push out the others. */
 const MAX_PER_NAME = 50;

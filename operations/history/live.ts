@@ -4,8 +4,8 @@ import { resolveName } from "../../actors/inspection/resolver.ts";
 import { roleLoads } from "../../actors/inspection/role-loads.ts";
 import { operationIdOf } from "../../actors/sending/shared-payloads.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
-import type { Clock } from "../../api/actor/ports.ts";
-import type { ActorRef } from "../../api/actor/ref.ts";
+import type { Clock } from "../../base/api/actor/ports.ts";
+import type { ActorRef } from "../../base/api/actor/ref.ts";
 import type {
   AgentOperations,
   CellColumn,
@@ -13,8 +13,8 @@ import type {
   Live,
   LiveOperation,
   OperationCounts,
-} from "../../api/services/live-api.ts";
-import { ACTIVE, DEGRADED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
+} from "../../base/api/services/live-api.ts";
+import { ACTIVE, DEGRADED, VACANT_SLOT } from "../../base/coordination/registry/agent-state.ts";
 import {
   MARK_ACTED,
   MARK_CONFLICT,
@@ -24,12 +24,12 @@ import {
   MARK_SENT,
   MARK_SKIPPED,
   markIn,
-} from "../../coordination/registry/operation-mark.ts";
-import { reportedState } from "../../coordination/registry/presence.ts";
-import { FLAG_DEGRADED } from "../../coordination/registry/registry.ts";
+} from "../../base/coordination/registry/operation-mark.ts";
+import { reportedState } from "../../base/coordination/registry/presence.ts";
+import { FLAG_DEGRADED } from "../../base/coordination/registry/registry.ts";
+import { wallNowMs } from "../../base/platform/clock.ts";
+import { toDateMs } from "../../base/platform/dates.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
-import { wallNowMs } from "../../platform/clock.ts";
-import { toDateMs } from "../../platform/dates.ts";
 import {
   bitsOf,
   type Gather,

@@ -1,7 +1,7 @@
 import { assert, test } from "vitest";
 import type { ThreadView } from "../../actors/thread/memory.ts";
-import { PlaceDepartures } from "../../coordination/registry/place-departures.ts";
-import { createTopology } from "../../coordination/topology/topology.ts";
+import { PlaceDepartures } from "../../base/coordination/registry/place-departures.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
 import { ROW_FLOATS } from "../../mailbox/operation-frame.ts";
 import type { Gather } from "../orchestrator/gather.ts";
 import { SectorShare } from "../orchestrator/gather.ts";

@@ -2,11 +2,11 @@ import { datedOperationTrace } from "../../actors/inspection/dated-traces.ts";
 import { operationIdOf } from "../../actors/sending/shared-payloads.ts";
 import { isName, nameMember, rowAddressOf, rowIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { checkWholeNumber, MeshError } from "../../api/actor/errors.ts";
-import type { Clock } from "../../api/actor/ports.ts";
-import type { OperationTrace, Traces } from "../../api/services/trace-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import type { PlaceDepartures } from "../../coordination/registry/place-departures.ts";
+import { checkWholeNumber, MeshError } from "../../base/api/actor/errors.ts";
+import type { Clock } from "../../base/api/actor/ports.ts";
+import type { OperationTrace, Traces } from "../../base/api/services/trace-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import type { PlaceDepartures } from "../../base/coordination/registry/place-departures.ts";
 import {
   countEarlier,
   type EarlierOutcomes,

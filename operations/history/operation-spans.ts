@@ -1,14 +1,14 @@
 import type { Spans } from "../../actors/sending/spans.ts";
-import type { AgentPath, ClusterHop, SectorHop } from "../../api/services/trace-api.ts";
-import { indexOfAddress } from "../../coordination/topology/address.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
+import type { AgentPath, ClusterHop, SectorHop } from "../../base/api/services/trace-api.ts";
+import { indexOfAddress } from "../../base/coordination/topology/address.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
 import type {
   Attributes,
   Context,
   Span,
   SpanStart,
   Telemetry,
-} from "../../platform/logging/telemetry.ts";
+} from "../../base/platform/logging/telemetry.ts";
 import type { Gather, GatherEnd } from "../orchestrator/gather.ts";
 import type { GatherWatcher } from "../orchestrator/gather-ports.ts";
 import { slowestPaths, type TierRecord, tiersOf } from "./operation-tiers.ts";

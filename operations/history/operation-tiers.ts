@@ -11,9 +11,9 @@ import type {
   ClusterHop,
   PathOutcome,
   SectorHop,
-} from "../../api/services/trace-api.ts";
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
-import { firstAfter } from "../../coordination/primitives/quantile.ts";
+} from "../../base/api/services/trace-api.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
+import { firstAfter } from "../../base/coordination/primitives/quantile.ts";
 import {
   MARK_ACTED,
   MARK_CONFLICT,
@@ -25,10 +25,10 @@ import {
   MARK_SKIPPED,
   markIn,
   type OperationMark,
-} from "../../coordination/registry/operation-mark.ts";
-import { addressOf, sectorAddress } from "../../coordination/topology/address.ts";
-import type { IndexRange } from "../../coordination/topology/placement.ts";
-import { clusterOf, leadOf, type Topology } from "../../coordination/topology/topology.ts";
+} from "../../base/coordination/registry/operation-mark.ts";
+import { addressOf, sectorAddress } from "../../base/coordination/topology/address.ts";
+import type { IndexRange } from "../../base/coordination/topology/placement.ts";
+import { clusterOf, leadOf, type Topology } from "../../base/coordination/topology/topology.ts";
 import {
   ROW_ACT_ERROR,
   ROW_LEAD,

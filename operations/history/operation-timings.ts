@@ -1,4 +1,4 @@
-import type { OperationMoments } from "../../api/services/live-api.ts";
+import type { OperationMoments } from "../../base/api/services/live-api.ts";
 import {
   ROW_ACT_ERROR,
   ROW_FLOATS,

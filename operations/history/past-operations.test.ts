@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { EndedOperation, Live } from "../../api/services/live-api.ts";
+import type { EndedOperation, Live } from "../../base/api/services/live-api.ts";
 import type { ConflictFacade } from "../../supervisors/conflicts/conflict-facade.ts";
 import type { GatherPlan } from "../orchestrator/gather.ts";
 import { PastOperations } from "./past-operations.ts";

@@ -1,7 +1,7 @@
-import { checkWholeNumber } from "../../api/actor/errors.ts";
-import type { EndedOperation, Live } from "../../api/services/live-api.ts";
-import type { RecordedOperation } from "../../api/services/trace-api.ts";
-import type { OperationEntry } from "../../coordination/conflicts/conflict-entry.ts";
+import { checkWholeNumber } from "../../base/api/actor/errors.ts";
+import type { EndedOperation, Live } from "../../base/api/services/live-api.ts";
+import type { RecordedOperation } from "../../base/api/services/trace-api.ts";
+import type { OperationEntry } from "../../base/coordination/conflicts/conflict-entry.ts";
 import type { Gather } from "../orchestrator/gather.ts";
 import type { GatherWatcher } from "../orchestrator/gather-ports.ts";
 

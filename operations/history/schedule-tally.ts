@@ -1,6 +1,6 @@
-import { MeshError } from "../../api/actor/errors.ts";
-import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
-import type { ScheduleCounts } from "../../api/services/live-api.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { MeshEvents } from "../../base/api/mesh/mesh-events.ts";
+import type { ScheduleCounts } from "../../base/api/services/live-api.ts";
 
 type EndEvent = MeshEvents["operationEnded"];
 

@@ -3,9 +3,9 @@ import type {
   EndedOperation,
   LatestOperation,
   LiveOperation,
-} from "../../api/services/live-api.ts";
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
+} from "../../base/api/services/live-api.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
 import type { Waiting, WaitingLine } from "../agenda/waiting-line.ts";
 import type { Selector } from "../orchestrator/selection.ts";
 

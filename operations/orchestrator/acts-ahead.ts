@@ -1,6 +1,6 @@
 import { addressIn } from "../../actors/thread/addresses.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import { isNamedRow } from "../../base/coordination/topology/topology.ts";
 import type { OperationPlan } from "./operation-plan.ts";
 import type { OperationPorts } from "./operation-ports.ts";
 import type { Routed } from "./selection.ts";

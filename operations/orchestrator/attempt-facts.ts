@@ -1,6 +1,6 @@
-import type { CascadePhase, SkipCounts } from "../../api/mesh/operation-api.ts";
-import { addSkipCounts } from "../../api/mesh/skip-counts.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+import type { CascadePhase, SkipCounts } from "../../base/api/mesh/operation-api.ts";
+import { addSkipCounts } from "../../base/api/mesh/skip-counts.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import { cascadeOutcome } from "./cascade-outcome.ts";
 import type { Ended } from "./ended.ts";
 import type { Gather, GatherPlan } from "./gather.ts";

@@ -1,8 +1,8 @@
-import { MeshError } from "../../api/actor/errors.ts";
-import type { GatherResult, SkipCounts } from "../../api/mesh/operation-api.ts";
-import { describeSkips } from "../../api/mesh/skip-counts.ts";
-import { writeMeaning } from "../../coordination/conflicts/written-value.ts";
-import { contradicting } from "../../coordination/safeguards/disagreement.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { GatherResult, SkipCounts } from "../../base/api/mesh/operation-api.ts";
+import { describeSkips } from "../../base/api/mesh/skip-counts.ts";
+import { writeMeaning } from "../../base/coordination/conflicts/written-value.ts";
+import { contradicting } from "../../base/coordination/safeguards/disagreement.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { AttemptPlanner } from "./attempt-planner.ts";
 import type { Gather } from "./gather.ts";

@@ -1,7 +1,7 @@
-import { deviceTrafficMs } from "../../coordination/planning/device-traffic.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+import { deviceTrafficMs } from "../../base/coordination/planning/device-traffic.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { wallOffsetMs } from "../../base/platform/clock.ts";
 import { aheadFlags, OperationFlag } from "../../mailbox/operation-frame.ts";
-import { wallOffsetMs } from "../../platform/clock.ts";
 import { questionOf } from "./forecasts.ts";
 import type { GatherPlan } from "./gather.ts";
 import type { Attempt } from "./operation-attempt.ts";

@@ -1,10 +1,10 @@
 import type { ThreadView } from "../../actors/thread/memory.ts";
 import type { NameTable } from "../../actors/thread/name-table.ts";
 import { checkKey, hashOf, sectorOfName } from "../../actors/thread/names.ts";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { AvoidedRoute } from "../../api/mesh/operation-api.ts";
-import { keyOfName, kindOfName } from "../../api/named/name.ts";
-import { isNamedRow, sectorOf } from "../../coordination/topology/topology.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import type { AvoidedRoute } from "../../base/api/mesh/operation-api.ts";
+import { keyOfName, kindOfName } from "../../base/api/named/name.ts";
+import { isNamedRow, sectorOf } from "../../base/coordination/topology/topology.ts";
 
 /** The most names that can be avoided at once. */
 export const MAX_AVOIDED_NAMES = 1000;

@@ -1,7 +1,7 @@
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { BroadcastOptions, BroadcastResult } from "../../api/mesh/broadcast-api.ts";
-import type { AgentSelection } from "../../api/mesh/operation-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import type { BroadcastOptions, BroadcastResult } from "../../base/api/mesh/broadcast-api.ts";
+import type { AgentSelection } from "../../base/api/mesh/operation-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import { aboutOf, skippedByOf } from "./attempt-facts.ts";
 import type { AttemptPlanner } from "./attempt-planner.ts";
 import type { Gather, GatherEnd } from "./gather.ts";

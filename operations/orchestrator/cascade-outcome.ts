@@ -1,5 +1,5 @@
 import { optionsOf } from "../../actors/thread/call-options.ts";
-import { MeshError } from "../../api/actor/errors.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
 import type {
   CascadePhase,
   CascadeResult,
@@ -7,11 +7,11 @@ import type {
   GatherResult,
   ResumeOptions,
   TierReceipt,
-} from "../../api/mesh/operation-api.ts";
-import { addSkipCounts } from "../../api/mesh/skip-counts.ts";
-import type { QuorumDecision } from "../../coordination/planning/quorum.ts";
-import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
+} from "../../base/api/mesh/operation-api.ts";
+import { addSkipCounts } from "../../base/api/mesh/skip-counts.ts";
+import type { QuorumDecision } from "../../base/coordination/planning/quorum.ts";
+import { IMPEDANCE_CLASSES } from "../../base/coordination/topology/impedance-class.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
 import { conclude, type Ended, hasOnlyRemoved } from "./ended.ts";
 import type { Gather, SectorShare } from "./gather.ts";
 import { gatherOutcome, type OutcomeFacts } from "./gather-outcome.ts";

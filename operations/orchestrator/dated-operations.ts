@@ -1,5 +1,5 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { WallStepDetector, wallOffsetMs } from "../../platform/clock.ts";
+import { WallStepDetector, wallOffsetMs } from "../../base/platform/clock.ts";
 import type { Gather } from "./gather.ts";
 import { timesAt } from "./operation-times.ts";
 import type { ScatterGather } from "./scatter-gather.ts";

@@ -1,7 +1,7 @@
-import type { MeshError } from "../../api/actor/errors.ts";
-import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
-import type { GatherResult, ResumeOptions } from "../../api/mesh/operation-api.ts";
-import type { OperationKind } from "../../coordination/kpis/operation-record.ts";
+import type { MeshError } from "../../base/api/actor/errors.ts";
+import type { MeshEvents } from "../../base/api/mesh/mesh-events.ts";
+import type { GatherResult, ResumeOptions } from "../../base/api/mesh/operation-api.ts";
+import type { OperationKind } from "../../base/coordination/kpis/operation-record.ts";
 import type { Gather, GatherEnd } from "./gather.ts";
 import type { OutcomeFacts } from "./gather-outcome.ts";
 import type { Skip } from "./skips.ts";

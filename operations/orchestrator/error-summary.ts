@@ -1,5 +1,5 @@
-import type { ErrorSummary, GatherResult } from "../../api/mesh/operation-api.ts";
-import { selectInPlace } from "../../coordination/primitives/quantile.ts";
+import type { ErrorSummary, GatherResult } from "../../base/api/mesh/operation-api.ts";
+import { selectInPlace } from "../../base/coordination/primitives/quantile.ts";
 
 /** The accuracy target: 90% of arrivals should be within this time of T, ms. */
 export const CLOSE_MS = 50;

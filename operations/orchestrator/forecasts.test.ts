@@ -1,7 +1,7 @@
 import { assert, describe, test } from "vitest";
 import { viewMemory } from "../../actors/thread/memory.ts";
-import { HOLD_MARGIN, WORK_MARGIN } from "../../coordination/planning/worker-speed.ts";
-import { FLAG_PROCESSING_MEASURED } from "../../coordination/registry/registry.ts";
+import { HOLD_MARGIN, WORK_MARGIN } from "../../base/coordination/planning/worker-speed.ts";
+import { FLAG_PROCESSING_MEASURED } from "../../base/coordination/registry/registry.ts";
 import { CONTROL_CONTENTION_F64, CONTROL_START_MS_F64 } from "../../mailbox/layout.ts";
 import { planThreads } from "../../test/support/two-threads.ts";
 import { Forecasts } from "./forecasts.ts";

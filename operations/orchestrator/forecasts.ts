@@ -2,33 +2,33 @@ import { behaviorAt } from "../../actors/cell/role-behaviors.ts";
 import { diskTimesOf } from "../../actors/thread/disk-times.ts";
 import type { MeshPlan, ThreadView } from "../../actors/thread/memory.ts";
 import { contentionOf, workerTimeMs } from "../../actors/thread/worker-time.ts";
-import { proportionOf, type Weighing, weightOf } from "../../api/actor/behavior.ts";
-import type { Forecast } from "../../api/mesh/operation-api.ts";
-import { totalSkips } from "../../api/mesh/skip-counts.ts";
-import { connectionWaitMs } from "../../coordination/planning/connection-wait.ts";
+import { proportionOf, type Weighing, weightOf } from "../../base/api/actor/behavior.ts";
+import type { Forecast } from "../../base/api/mesh/operation-api.ts";
+import { totalSkips } from "../../base/api/mesh/skip-counts.ts";
+import { connectionWaitMs } from "../../base/coordination/planning/connection-wait.ts";
 import {
   DEVICE_MARGIN_MS,
   type DeviceConnections,
   deviceSendMs,
-} from "../../coordination/planning/device-traffic.ts";
-import { type QuorumOf, skipsAgainstQuorum } from "../../coordination/planning/quorum.ts";
+} from "../../base/coordination/planning/device-traffic.ts";
+import { type QuorumOf, skipsAgainstQuorum } from "../../base/coordination/planning/quorum.ts";
 import {
   agentsFor,
   earliestArrivalMs,
   expectedReady,
   quorumProbability,
-} from "../../coordination/planning/schedule.ts";
-import { timeForHeldWorkMs, WORK_MARGIN } from "../../coordination/planning/worker-speed.ts";
-import { probabilityAt } from "../../coordination/prediction/margin-curve.ts";
-import type { Load, Predictor } from "../../coordination/prediction/prediction.ts";
-import { PRESENT, UNCONFIRMED } from "../../coordination/registry/presence.ts";
+} from "../../base/coordination/planning/schedule.ts";
+import { timeForHeldWorkMs, WORK_MARGIN } from "../../base/coordination/planning/worker-speed.ts";
+import { probabilityAt } from "../../base/coordination/prediction/margin-curve.ts";
+import type { Load, Predictor } from "../../base/coordination/prediction/prediction.ts";
+import { PRESENT, UNCONFIRMED } from "../../base/coordination/registry/presence.ts";
 import {
   FLAG_LATENCY_REPORTED,
   FLAG_PROCESSING_MEASURED,
-} from "../../coordination/registry/registry.ts";
-import { isPerson } from "../../coordination/registry/timing-class.ts";
-import { addressOf } from "../../coordination/topology/address.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
+} from "../../base/coordination/registry/registry.ts";
+import { isPerson } from "../../base/coordination/registry/timing-class.ts";
+import { addressOf } from "../../base/coordination/topology/address.ts";
+import { isNamedRow } from "../../base/coordination/topology/topology.ts";
 import { isUsuallyInTime, LeadTimes, outstandingWork, queuedWork } from "../sector/lead-times.ts";
 import { type TimedAction, timedActionOf } from "../sector/timed-action.ts";
 import { changes, type GatherSettings, type OperationPlan } from "./operation-plan.ts";

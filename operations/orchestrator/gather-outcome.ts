@@ -1,7 +1,7 @@
 import { operationIdOf } from "../../actors/sending/shared-payloads.ts";
 import { type AddressView, nameMember } from "../../actors/thread/addresses.ts";
 import { optionsOf } from "../../actors/thread/call-options.ts";
-import type { Compensation, MeshMessage } from "../../api/actor/message.ts";
+import type { Compensation, MeshMessage } from "../../base/api/actor/message.ts";
 import type {
   AgentOutcome,
   AgentPlan,
@@ -10,10 +10,10 @@ import type {
   RefusalReport,
   ResumeOptions,
   SkipCounts,
-} from "../../api/mesh/operation-api.ts";
-import { totalSkips } from "../../api/mesh/skip-counts.ts";
-import { decideQuorum, type QuorumThresholds } from "../../coordination/planning/quorum.ts";
-import { addressOf } from "../../coordination/topology/address.ts";
+} from "../../base/api/mesh/operation-api.ts";
+import { totalSkips } from "../../base/api/mesh/skip-counts.ts";
+import { decideQuorum, type QuorumThresholds } from "../../base/coordination/planning/quorum.ts";
+import { addressOf } from "../../base/coordination/topology/address.ts";
 import {
   OperationFlag,
   ROW_ACT_ERROR,

@@ -1,4 +1,4 @@
-import type { CutGather } from "../../api/mesh/cut.ts";
+import type { CutGather } from "../../base/api/mesh/cut.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { Gather, GatherEnd, SectorShare } from "./gather.ts";
 

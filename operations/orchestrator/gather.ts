@@ -1,11 +1,11 @@
 import type { OperationFacts } from "../../actors/sending/shared-payloads.ts";
 import type { OperationTimes } from "../../actors/thread/wave-gate.ts";
-import type { SentRefusal } from "../../api/actor/refusal.ts";
-import type { ConflictDetail, Trinary } from "../../api/actor/result.ts";
-import type { SkipCounts, SkipReason } from "../../api/mesh/operation-api.ts";
-import type { LiveOperation } from "../../api/services/live-api.ts";
-import type { OperationKind } from "../../coordination/kpis/operation-record.ts";
-import { mapWords, popCount } from "../../coordination/primitives/bitmap.ts";
+import type { SentRefusal } from "../../base/api/actor/refusal.ts";
+import type { ConflictDetail, Trinary } from "../../base/api/actor/result.ts";
+import type { SkipCounts, SkipReason } from "../../base/api/mesh/operation-api.ts";
+import type { LiveOperation } from "../../base/api/services/live-api.ts";
+import type { OperationKind } from "../../base/coordination/kpis/operation-record.ts";
+import { mapWords, popCount } from "../../base/coordination/primitives/bitmap.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import {
   OperationFlag,

@@ -1,11 +1,11 @@
-import type { Clock } from "../../api/actor/ports.ts";
-import type { CircuitEvent } from "../../api/services/circuit-api.ts";
-import type { RecoveryScope } from "../../coordination/kpis/kpi.ts";
-import { KpiStats } from "../../coordination/kpis/kpis.ts";
-import type { OperationKind } from "../../coordination/kpis/operation-record.ts";
-import type { QuorumCounts } from "../../coordination/planning/quorum.ts";
+import type { Clock } from "../../base/api/actor/ports.ts";
+import type { CircuitEvent } from "../../base/api/services/circuit-api.ts";
+import type { RecoveryScope } from "../../base/coordination/kpis/kpi.ts";
+import { KpiStats } from "../../base/coordination/kpis/kpis.ts";
+import type { OperationKind } from "../../base/coordination/kpis/operation-record.ts";
+import type { QuorumCounts } from "../../base/coordination/planning/quorum.ts";
+import { wallOffsetMs } from "../../base/platform/clock.ts";
 import { OperationFlag, ROW_ACT_ERROR, ROW_READY_ERROR } from "../../mailbox/operation-frame.ts";
-import { wallOffsetMs } from "../../platform/clock.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 import type { Ended } from "./ended.ts";
 import { CLOSE_MS } from "./error-summary.ts";

@@ -1,9 +1,9 @@
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { AvoidedRoute, Routes } from "../../api/mesh/operation-api.ts";
-import { ArgumentError } from "../../coordination/primitives/check.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import type { CapabilityTable } from "../../coordination/registry/capability.ts";
-import type { AvoidedTarget, RouteTable } from "../../coordination/routing/routes.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import type { AvoidedRoute, Routes } from "../../base/api/mesh/operation-api.ts";
+import { ArgumentError } from "../../base/coordination/primitives/check.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import type { CapabilityTable } from "../../base/coordination/registry/capability.ts";
+import type { AvoidedTarget, RouteTable } from "../../base/coordination/routing/routes.ts";
 import type { AvoidedNames } from "./avoided-names.ts";
 
 /** Maximum characters of a route's reason, which is stored with it. */

@@ -1,14 +1,14 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
-import type { ScheduleStatus } from "../../api/mesh/open-operations-api.ts";
+import { MeshError, MeshStoppedError } from "../../base/api/actor/errors.ts";
+import type { ScheduleStatus } from "../../base/api/mesh/open-operations-api.ts";
 import type {
   CancelResult,
   GatherOptions,
   OpenOperation,
   OperationProgress,
   Operations,
-} from "../../api/mesh/operation-api.ts";
-import { wallNowMs, wallOffsetMs } from "../../platform/clock.ts";
+} from "../../base/api/mesh/operation-api.ts";
+import { wallNowMs, wallOffsetMs } from "../../base/platform/clock.ts";
 import type { Gather } from "./gather.ts";
 import { OperationEntry, type OperationResult } from "./operation-entry.ts";
 import type { OperationJournal } from "./operation-journal.ts";

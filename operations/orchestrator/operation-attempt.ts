@@ -1,9 +1,9 @@
-import { MeshError } from "../../api/actor/errors.ts";
-import type { CutClasses } from "../../api/mesh/cut.ts";
-import type { ResumeOptions } from "../../api/mesh/operation-api.ts";
-import type { OperationKind } from "../../coordination/kpis/operation-record.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { isNamedRow, type Topology } from "../../coordination/topology/topology.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { CutClasses } from "../../base/api/mesh/cut.ts";
+import type { ResumeOptions } from "../../base/api/mesh/operation-api.ts";
+import type { OperationKind } from "../../base/coordination/kpis/operation-record.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { isNamedRow, type Topology } from "../../base/coordination/topology/topology.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 import type { EarlierOutcomes, Gather, GatherPlan } from "./gather.ts";
 import {

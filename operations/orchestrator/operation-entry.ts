@@ -4,8 +4,8 @@ import type {
   GatherResult,
   OpenOperation,
   OperationProgress,
-} from "../../api/mesh/operation-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+} from "../../base/api/mesh/operation-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { Gather } from "./gather.ts";
 import { progressOf } from "./gather-outcome.ts";

@@ -1,14 +1,14 @@
 import type { Hooks, JournalHooks } from "../../actors/hooks.ts";
 import { operationIdOf } from "../../actors/sending/shared-payloads.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { PayloadTooLargeError } from "../../api/actor/errors.ts";
-import type { AvoidedRoute } from "../../api/mesh/operation-api.ts";
-import { bytesOfRows, rowsOfBytes } from "../../coordination/primitives/bitmap.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { isNamedRow, type Topology } from "../../coordination/topology/topology.ts";
+import { PayloadTooLargeError } from "../../base/api/actor/errors.ts";
+import type { AvoidedRoute } from "../../base/api/mesh/operation-api.ts";
+import { bytesOfRows, rowsOfBytes } from "../../base/coordination/primitives/bitmap.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { isNamedRow, type Topology } from "../../base/coordination/topology/topology.ts";
+import { wallOffsetMs } from "../../base/platform/clock.ts";
 import { HELD, SKIPPED } from "../../mailbox/journal-entry.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
-import { wallOffsetMs } from "../../platform/clock.ts";
 import { countEarlier } from "./gather.ts";
 import type { GatherRelay, UnconfirmedEnd } from "./gather-ports.ts";
 import {

@@ -3,19 +3,23 @@ import type {
   OperationFacts,
   OperationRequestFacts,
 } from "../../actors/sending/shared-payloads.ts";
-import { checkDateUnit } from "../../api/actor/date-check.ts";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import { type RoutingStrategy, VERBS, type Verb } from "../../api/actor/message.ts";
-import type { CutGather } from "../../api/mesh/cut.ts";
-import type { CascadeStrategy, GatherOptions, Operation } from "../../api/mesh/operation-api.ts";
+import { checkDateUnit } from "../../base/api/actor/date-check.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import { type RoutingStrategy, VERBS, type Verb } from "../../base/api/actor/message.ts";
+import type { CutGather } from "../../base/api/mesh/cut.ts";
+import type {
+  CascadeStrategy,
+  GatherOptions,
+  Operation,
+} from "../../base/api/mesh/operation-api.ts";
 import {
   type Arrival,
   type ArrivalTime,
   readArrivalTime,
-} from "../../coordination/planning/arrival-time.ts";
-import { QUORUM_BASES } from "../../coordination/planning/quorum.ts";
-import { ArgumentError } from "../../coordination/primitives/check.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+} from "../../base/coordination/planning/arrival-time.ts";
+import { QUORUM_BASES } from "../../base/coordination/planning/quorum.ts";
+import { ArgumentError } from "../../base/coordination/primitives/check.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import { MAX_AHEAD_MS } from "../../mailbox/embargo.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { Gather } from "./gather.ts";

@@ -1,8 +1,8 @@
 import type { Spans } from "../../actors/sending/spans.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { MeshStoppedError } from "../../api/actor/errors.ts";
-import type { Random } from "../../api/actor/ports.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
+import { MeshStoppedError } from "../../base/api/actor/errors.ts";
+import type { Random } from "../../base/api/actor/ports.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import type { Forecasts } from "./forecasts.ts";
 import type { ScoreAnswers } from "./kpi-recorder.ts";
 import type { Selector } from "./selection.ts";

@@ -1,8 +1,8 @@
 /** The records that operations have in the journal. */
 
 import type { OperationRequestFacts } from "../../actors/sending/shared-payloads.ts";
-import type { CutGather } from "../../api/mesh/cut.ts";
-import type { AvoidedRoute } from "../../api/mesh/operation-api.ts";
+import type { CutGather } from "../../base/api/mesh/cut.ts";
+import type { AvoidedRoute } from "../../base/api/mesh/operation-api.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import type { EarlierOutcomes } from "./gather.ts";
 import type { OperationPlan } from "./operation-plan.ts";

@@ -6,9 +6,13 @@ import {
   hexOf,
   type OperationRequestFacts,
 } from "../../actors/sending/shared-payloads.ts";
-import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
-import type { CascadeOptions, CascadeStrategy, Operation } from "../../api/mesh/operation-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+import { InvalidOptionError, MeshError } from "../../base/api/actor/errors.ts";
+import type {
+  CascadeOptions,
+  CascadeStrategy,
+  Operation,
+} from "../../base/api/mesh/operation-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import {
   defaultQuorum,
   type OperationPlan,

@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { operationIdOf } from "../../actors/sending/shared-payloads.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { CutClasses, CutGather } from "../../api/mesh/cut.ts";
-import type { GatherResult } from "../../api/mesh/operation-api.ts";
-import { wallOffsetMs } from "../../platform/clock.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { CutClasses, CutGather } from "../../base/api/mesh/cut.ts";
+import type { GatherResult } from "../../base/api/mesh/operation-api.ts";
+import { wallOffsetMs } from "../../base/platform/clock.ts";
 import { askedOf, resultOf, withEntry } from "./attempt-facts.ts";
 import type { AttemptRunner } from "./attempt-runner.ts";
 import { conclude, type Ended } from "./ended.ts";

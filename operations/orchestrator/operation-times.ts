@@ -1,7 +1,7 @@
 /** The times of an operation that depend on its T. */
 
 import type { OperationTimes } from "../../actors/thread/wave-gate.ts";
-import type { CutClasses } from "../../api/mesh/cut.ts";
+import type { CutClasses } from "../../base/api/mesh/cut.ts";
 
 /** What limits an operation, ms. The two times are of the mesh clock, and do not move with T. */
 export interface TimeLimits {

@@ -1,4 +1,4 @@
-import type { OperationKind } from "../../coordination/kpis/operation-record.ts";
+import type { OperationKind } from "../../base/coordination/kpis/operation-record.ts";
 import type { ActsAheadPorts } from "./acts-ahead.ts";
 import type { PlannerPorts } from "./attempt-planner.ts";
 import type { Ended } from "./ended.ts";

@@ -5,10 +5,10 @@ import type {
   ForecastOptions,
   GatherResult,
   Operation,
-} from "../../api/mesh/operation-api.ts";
-import type { OperationKind } from "../../coordination/kpis/operation-record.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { wallOffsetMs } from "../../platform/clock.ts";
+} from "../../base/api/mesh/operation-api.ts";
+import type { OperationKind } from "../../base/coordination/kpis/operation-record.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { wallOffsetMs } from "../../base/platform/clock.ts";
 import { checkActsAhead } from "./acts-ahead.ts";
 import { AttemptJudge } from "./attempt-judge.ts";
 import { AttemptPlanner } from "./attempt-planner.ts";

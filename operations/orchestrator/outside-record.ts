@@ -5,7 +5,7 @@
  */
 
 import type { ThreadView } from "../../actors/thread/memory.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
+import { isNamedRow } from "../../base/coordination/topology/topology.ts";
 
 /** A clock that is off by less is not stored, ms. */
 const MIN_CLOCK_ERROR_MS = 2;

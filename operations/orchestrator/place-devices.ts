@@ -1,10 +1,10 @@
 /** The devices in `all`, a sector or a cluster: which of them such a selection includes, and which it leaves out. */
-import type { Log } from "../../api/actor/ports.ts";
-import type { LeftOut } from "../../api/mesh/operation-api.ts";
-import { describeLeftOut } from "../../api/mesh/skip-counts.ts";
-import type { KindOutline } from "../../api/named/named-agents.ts";
-import type { IndexRange } from "../../coordination/topology/placement.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
+import type { LeftOut } from "../../base/api/mesh/operation-api.ts";
+import { describeLeftOut } from "../../base/api/mesh/skip-counts.ts";
+import type { KindOutline } from "../../base/api/named/named-agents.ts";
+import type { IndexRange } from "../../base/coordination/topology/placement.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
 
 /** Lists the devices of this mesh. Services are not among them, because they take only named actions. */
 export interface DeviceLists {

@@ -1,6 +1,6 @@
 /** The result of an operation as data, for another node or process. */
 
-import type { GatherResult, ResumeOptions } from "../../api/mesh/operation-api.ts";
+import type { GatherResult, ResumeOptions } from "../../base/api/mesh/operation-api.ts";
 import type { OperationResult } from "./operation-entry.ts";
 
 /** A result without its methods. */

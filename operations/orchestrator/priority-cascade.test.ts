@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { MeshError } from "../../api/actor/errors.ts";
-import { createRegistry, registryBytes } from "../../coordination/registry/registry.ts";
-import { impedanceClassIndex } from "../../coordination/topology/impedance-class.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import { createRegistry, registryBytes } from "../../base/coordination/registry/registry.ts";
+import { impedanceClassIndex } from "../../base/coordination/topology/impedance-class.ts";
 import { conclude, type Ended } from "./ended.ts";
 import { type Attempt, attemptOf, journaledOf } from "./operation-attempt.ts";
 import { planGather, planOperation } from "./operation-plan.ts";

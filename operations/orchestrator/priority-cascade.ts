@@ -1,13 +1,13 @@
-import { MeshError } from "../../api/actor/errors.ts";
-import type { CutClasses } from "../../api/mesh/cut.ts";
-import type { CascadePhase, GatherResult } from "../../api/mesh/operation-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import type { Registry } from "../../coordination/registry/registry.ts";
-import { isPerson } from "../../coordination/registry/timing-class.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { CutClasses } from "../../base/api/mesh/cut.ts";
+import type { CascadePhase, GatherResult } from "../../base/api/mesh/operation-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import type { Registry } from "../../base/coordination/registry/registry.ts";
+import { isPerson } from "../../base/coordination/registry/timing-class.ts";
 import {
   type ImpedanceClass,
   impedanceClassIndex,
-} from "../../coordination/topology/impedance-class.ts";
+} from "../../base/coordination/topology/impedance-class.ts";
 import { conclude, type Ended } from "./ended.ts";
 import { sumEarlier } from "./gather.ts";
 import type { Attempt } from "./operation-attempt.ts";

@@ -1,5 +1,5 @@
-import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
-import { pauseOn } from "../../platform/promises.ts";
+import { MeshError, MeshStoppedError } from "../../base/api/actor/errors.ts";
+import { pauseOn } from "../../base/platform/promises.ts";
 import type { Ended } from "./ended.ts";
 import type { Attempt, OperationRequest } from "./operation-attempt.ts";
 import type { OperationJournal } from "./operation-journal.ts";

@@ -1,6 +1,6 @@
 /** Calls the `onProgress` of `all` and `broadcast` while they run. */
-import type { AllProgress } from "../../api/named/all.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
+import type { AllProgress } from "../../base/api/named/all.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 
 /** Gives the reports a function that counts some of the agents, once those are selected. The counts are added up. */
 export type OnCounting = (count: () => AllProgress) => void;

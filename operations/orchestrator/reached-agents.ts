@@ -1,7 +1,7 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
-import { isVacantPlace } from "../../coordination/registry/place-departures.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
+import { isVacantPlace } from "../../base/coordination/registry/place-departures.ts";
+import { isNamedRow } from "../../base/coordination/topology/topology.ts";
 import { aheadMsOf, OperationFlag } from "../../mailbox/operation-frame.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 import type { Gather, GatherEnd } from "./gather.ts";

@@ -1,6 +1,6 @@
 import { digestOf, hexOf } from "../../actors/sending/shared-payloads.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { setNewest } from "../../coordination/primitives/bounded-map.ts";
+import { setNewest } from "../../base/coordination/primitives/bounded-map.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { Gather, GatherPlan, SectorShare } from "./gather.ts";
 import type { ScatterGather } from "./scatter-gather.ts";

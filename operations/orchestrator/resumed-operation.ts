@@ -1,6 +1,6 @@
 import type { OperationFacts } from "../../actors/sending/shared-payloads.ts";
-import type { CutGather } from "../../api/mesh/cut.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+import type { CutGather } from "../../base/api/mesh/cut.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import { aheadMsOf, OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { PayloadCodec } from "../../mailbox/values/payload.ts";
 import type { Gather, GatherPlan, SectorShare } from "./gather.ts";

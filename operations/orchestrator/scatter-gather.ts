@@ -4,11 +4,12 @@ import { markPayloadEnded, operationIdOf } from "../../actors/sending/shared-pay
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { idRange } from "../../actors/thread/epoch-ids.ts";
 import { GateState, type OperationTimes } from "../../actors/thread/wave-gate.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { CutGather } from "../../api/mesh/cut.ts";
-import { MARK_ACTED, markIn } from "../../coordination/registry/operation-mark.ts";
-import { isVacantPlace } from "../../coordination/registry/place-departures.ts";
-import { coordinatorOf } from "../../coordination/topology/topology.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { CutGather } from "../../base/api/mesh/cut.ts";
+import { MARK_ACTED, markIn } from "../../base/coordination/registry/operation-mark.ts";
+import { isVacantPlace } from "../../base/coordination/registry/place-departures.ts";
+import { coordinatorOf } from "../../base/coordination/topology/topology.ts";
+import { wallOffsetMs } from "../../base/platform/clock.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import {
@@ -18,7 +19,6 @@ import {
   ReportFlag,
 } from "../../mailbox/operation-frame.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import { wallOffsetMs } from "../../platform/clock.ts";
 import { PendingActs } from "../sector/pending-acts.ts";
 import { AddressedRows } from "./addressed-rows.ts";
 import { AgentValues } from "./agent-values.ts";

@@ -1,8 +1,8 @@
 import type { Outbox } from "../../actors/sending/outbox.ts";
 import { digestOf } from "../../actors/sending/shared-payloads.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { MeshError, PayloadTooLargeError } from "../../api/actor/errors.ts";
-import { coordinatorOf } from "../../coordination/topology/topology.ts";
+import { MeshError, PayloadTooLargeError } from "../../base/api/actor/errors.ts";
+import { coordinatorOf } from "../../base/coordination/topology/topology.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { writeHeader } from "../../mailbox/header.ts";

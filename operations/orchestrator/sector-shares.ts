@@ -1,4 +1,4 @@
-import type { Topology } from "../../coordination/topology/topology.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 import { SectorShare } from "./gather.ts";
 

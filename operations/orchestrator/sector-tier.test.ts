@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_EPOCH, CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 import { barePlan } from "../../runtime/config/bare-plan.ts";
 import { limitSectorTier, sectorTierMs } from "./sector-tier.ts";
 

@@ -1,7 +1,7 @@
 import type { MeshPlan } from "../../actors/thread/memory.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_EPOCH, CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 
 /** How long the sectors of a wave may take to confirm, if each worker has a core and little work, ms. */
 const TIER_MS = 200;

@@ -5,7 +5,7 @@
 
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { knownSlowdownOf, slowdownOf, workerTimeMs } from "../../actors/thread/worker-time.ts";
-import { HOLD_MARGIN } from "../../coordination/planning/worker-speed.ts";
+import { HOLD_MARGIN } from "../../base/coordination/planning/worker-speed.ts";
 import { CONTROL_SEEN_SLOWDOWN_F64 } from "../../mailbox/layout.ts";
 import { ROW_READY_ERROR } from "../../mailbox/operation-frame.ts";
 import type { Gather } from "./gather.ts";

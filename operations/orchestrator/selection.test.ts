@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { createCapabilityTable } from "../../coordination/registry/capability.ts";
-import { createRegistry, registryBytes } from "../../coordination/registry/registry.ts";
-import { createTopology } from "../../coordination/topology/topology.ts";
+import { createCapabilityTable } from "../../base/coordination/registry/capability.ts";
+import { createRegistry, registryBytes } from "../../base/coordination/registry/registry.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
 import { selectAgents } from "./selection.ts";
 
 const topology = createTopology({ sectors: 2, clustersPerSector: 2, agentsPerCluster: 2 });

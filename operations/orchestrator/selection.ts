@@ -1,30 +1,30 @@
 import type { ThreadView } from "../../actors/thread/memory.ts";
-import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
-import type { Log } from "../../api/actor/ports.ts";
-import type { AgentSelection, LeftOut } from "../../api/mesh/operation-api.ts";
-import { describeSkips } from "../../api/mesh/skip-counts.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
+import { InvalidOptionError, MeshError, UnknownActorError } from "../../base/api/actor/errors.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
+import type { AgentSelection, LeftOut } from "../../base/api/mesh/operation-api.ts";
+import { describeSkips } from "../../base/api/mesh/skip-counts.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { VACANT_SLOT } from "../../base/coordination/registry/agent-state.ts";
 import {
   bitsOf,
   type CapabilityTable,
   hasCapability,
-} from "../../coordination/registry/capability.ts";
-import { CapableAgents } from "../../coordination/registry/capable-agents.ts";
-import { expectedAgent, indexOfAddress } from "../../coordination/topology/address.ts";
-import { runsOf, splitAtClusters } from "../../coordination/topology/growth-plan.ts";
-import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
-import { couldSelectMembers } from "../../coordination/topology/live-names.ts";
-import type { IndexRange } from "../../coordination/topology/placement.ts";
+} from "../../base/coordination/registry/capability.ts";
+import { CapableAgents } from "../../base/coordination/registry/capable-agents.ts";
+import { expectedAgent, indexOfAddress } from "../../base/coordination/topology/address.ts";
+import { runsOf, splitAtClusters } from "../../base/coordination/topology/growth-plan.ts";
+import { IMPEDANCE_CLASSES } from "../../base/coordination/topology/impedance-class.ts";
+import { couldSelectMembers } from "../../base/coordination/topology/live-names.ts";
+import type { IndexRange } from "../../base/coordination/topology/placement.ts";
 import {
   clusterOf,
   isNamedRow,
   kindOf,
   sectorOf,
   type Topology,
-} from "../../coordination/topology/topology.ts";
-import { roleNamesOf, rowsOfPart } from "../../coordination/topology/tree.ts";
-import { memberRefIn, toUserRef } from "../../coordination/topology/tree-refs.ts";
+} from "../../base/coordination/topology/topology.ts";
+import { roleNamesOf, rowsOfPart } from "../../base/coordination/topology/tree.ts";
+import { memberRefIn, toUserRef } from "../../base/coordination/topology/tree-refs.ts";
 import { type DeviceLists, PlaceDevices } from "./place-devices.ts";
 import { countSkips, unroutable } from "./skips.ts";
 

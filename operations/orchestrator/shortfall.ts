@@ -4,17 +4,17 @@ import type { ThreadContext } from "../../actors/thread/context.ts";
 import { diskTimesOf } from "../../actors/thread/disk-times.ts";
 import { stalledMs } from "../../actors/thread/stalls.ts";
 import { contentionOf } from "../../actors/thread/worker-time.ts";
-import type { GatherResult } from "../../api/mesh/operation-api.ts";
-import { totalSkips } from "../../api/mesh/skip-counts.ts";
-import { PRIORITY_ADVICE } from "../../coordination/planning/contention.ts";
+import type { GatherResult } from "../../base/api/mesh/operation-api.ts";
+import { totalSkips } from "../../base/api/mesh/skip-counts.ts";
+import { PRIORITY_ADVICE } from "../../base/coordination/planning/contention.ts";
 import {
   type QuorumDecision,
   type QuorumOf,
   skipsAgainstQuorum,
-} from "../../coordination/planning/quorum.ts";
-import { MARK_ACTED, MARK_READY, markIn } from "../../coordination/registry/operation-mark.ts";
-import { FROZEN_MARKS } from "../../coordination/routing/routes.ts";
-import { coordinatorOf } from "../../coordination/topology/topology.ts";
+} from "../../base/coordination/planning/quorum.ts";
+import { MARK_ACTED, MARK_READY, markIn } from "../../base/coordination/registry/operation-mark.ts";
+import { FROZEN_MARKS } from "../../base/coordination/routing/routes.ts";
+import { coordinatorOf } from "../../base/coordination/topology/topology.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 import type { Gather, SectorShare } from "./gather.ts";
 import { learnFromMiss } from "./seen-slowdown.ts";

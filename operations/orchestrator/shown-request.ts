@@ -1,6 +1,6 @@
 import { printed, shownMessage } from "../../actors/inspection/printed.ts";
-import type { OpenOperation } from "../../api/mesh/operation-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+import type { OpenOperation } from "../../base/api/mesh/operation-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import type { Asked } from "./operation-request.ts";
 import { isList } from "./selection.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { PlaceDepartures } from "../../coordination/registry/place-departures.ts";
-import { createRegistry, registryBytes } from "../../coordination/registry/registry.ts";
-import { createTopology } from "../../coordination/topology/topology.ts";
+import { PlaceDepartures } from "../../base/coordination/registry/place-departures.ts";
+import { createRegistry, registryBytes } from "../../base/coordination/registry/registry.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
 import { SectorShare } from "./gather.ts";
 import { skipStreakLog } from "./skip-streaks.ts";
 

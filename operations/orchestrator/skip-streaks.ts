@@ -1,9 +1,9 @@
 import { operationIdOf } from "../../actors/sending/shared-payloads.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { describeSkips } from "../../api/mesh/skip-counts.ts";
-import { isVacantPlace } from "../../coordination/registry/place-departures.ts";
-import { isPerson } from "../../coordination/registry/timing-class.ts";
+import { describeSkips } from "../../base/api/mesh/skip-counts.ts";
+import { isVacantPlace } from "../../base/coordination/registry/place-departures.ts";
+import { isPerson } from "../../base/coordination/registry/timing-class.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { Gather } from "./gather.ts";
 import { countSkips, type Skip } from "./skips.ts";

@@ -1,12 +1,12 @@
 /** Which agents of a selection an operation left out, and why. */
 
 import type { ThreadView } from "../../actors/thread/memory.ts";
-import type { AgentPlan, SkipCounts, SkipReason } from "../../api/mesh/operation-api.ts";
-import { popCount } from "../../coordination/primitives/bitmap.ts";
-import { isOver, QUARANTINED } from "../../coordination/registry/agent-state.ts";
-import { isVacantPlace } from "../../coordination/registry/place-departures.ts";
-import { ABSENT } from "../../coordination/registry/presence.ts";
-import { CIRCUIT_MARKS, FROZEN_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
+import type { AgentPlan, SkipCounts, SkipReason } from "../../base/api/mesh/operation-api.ts";
+import { popCount } from "../../base/coordination/primitives/bitmap.ts";
+import { isOver, QUARANTINED } from "../../base/coordination/registry/agent-state.ts";
+import { isVacantPlace } from "../../base/coordination/registry/place-departures.ts";
+import { ABSENT } from "../../base/coordination/registry/presence.ts";
+import { CIRCUIT_MARKS, FROZEN_MARKS, RouteMark } from "../../base/coordination/routing/routes.ts";
 import {
   ABSENT_LEAD,
   ROW_CONFIDENCE,

@@ -1,5 +1,5 @@
 import type { ThreadView } from "../../actors/thread/memory.ts";
-import { coordinatorOf, isNamedRow } from "../../coordination/topology/topology.ts";
+import { coordinatorOf, isNamedRow } from "../../base/coordination/topology/topology.ts";
 import type { Gather } from "./gather.ts";
 
 /**

@@ -1,7 +1,10 @@
-import type { Log } from "../../api/actor/ports.ts";
-import { isVacantPlace, type PlaceView } from "../../coordination/registry/place-departures.ts";
-import { indexOfAddress } from "../../coordination/topology/address.ts";
-import { logFailure } from "../../platform/log-failure.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
+import {
+  isVacantPlace,
+  type PlaceView,
+} from "../../base/coordination/registry/place-departures.ts";
+import { indexOfAddress } from "../../base/coordination/topology/address.ts";
+import { logFailure } from "../../base/platform/log-failure.ts";
 import { type MeshRoutes, routeKeyOf } from "./mesh-routes.ts";
 import type { OperationJournal, Unfinished } from "./operation-journal.ts";
 import { recordOfRoutes } from "./operation-record.ts";

@@ -1,5 +1,5 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { coordinatorOf } from "../../coordination/topology/topology.ts";
+import { coordinatorOf } from "../../base/coordination/topology/topology.ts";
 import { CustodyReader } from "../sector/custody-reader.ts";
 import type { PendingActs } from "../sector/pending-acts.ts";
 import type { SectorOperation } from "../sector/sector-operation.ts";

@@ -2,7 +2,7 @@ import type { CellTable } from "../../actors/cell/cell-table.ts";
 import type { Hooks } from "../../actors/hooks.ts";
 import { abortTurn } from "../../actors/messaging/aborts.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
+import { isNamedRow } from "../../base/coordination/topology/topology.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
 /** Gives the abort of an `all` without a T the effect that the abort of a single call has at its named agent. */

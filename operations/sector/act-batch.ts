@@ -3,7 +3,7 @@ import type { Hooks } from "../../actors/hooks.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { Burst } from "../../actors/turns/burst.ts";
 import type { TurnRunner } from "../../actors/turns/turn-runner.ts";
-import { popCount } from "../../coordination/primitives/bitmap.ts";
+import { popCount } from "../../base/coordination/primitives/bitmap.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { PendingActs } from "./pending-acts.ts";
 import type { SectorOperation } from "./sector-operation.ts";

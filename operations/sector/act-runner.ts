@@ -6,7 +6,7 @@ import { isTraced } from "../../actors/sending/spans.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import type { TurnRunner } from "../../actors/turns/turn-runner.ts";
-import { isOver } from "../../coordination/registry/agent-state.ts";
+import { isOver } from "../../base/coordination/registry/agent-state.ts";
 import { CONTROL_ARRIVAL_F64 } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import { ActBatch, NO_MESSAGE } from "./act-batch.ts";

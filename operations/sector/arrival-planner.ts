@@ -6,19 +6,19 @@ import type { ThreadContext } from "../../actors/thread/context.ts";
 import { longestStallMs } from "../../actors/thread/stalls.ts";
 import { slowdownOf, unmeasuredWorkMs } from "../../actors/thread/worker-time.ts";
 import type { TurnRunner } from "../../actors/turns/turn-runner.ts";
-import { proportionOf, weightOf } from "../../api/actor/behavior.ts";
-import { ConnectionTurns } from "../../coordination/planning/connection-wait.ts";
+import { proportionOf, weightOf } from "../../base/api/actor/behavior.ts";
+import { ConnectionTurns } from "../../base/coordination/planning/connection-wait.ts";
 import {
   DEVICE_MARGIN_MS,
   DEVICES_PER_MS,
   isDeviceRow,
-} from "../../coordination/planning/device-traffic.ts";
-import { ReleaseCalendar } from "../../coordination/planning/release-calendar.ts";
-import { StallAllowance } from "../../coordination/planning/stall-allowance.ts";
-import { HOLD_MARGIN, WORK_MARGIN } from "../../coordination/planning/worker-speed.ts";
-import type { Load, Observation } from "../../coordination/prediction/prediction.ts";
-import { isPerson } from "../../coordination/registry/timing-class.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
+} from "../../base/coordination/planning/device-traffic.ts";
+import { ReleaseCalendar } from "../../base/coordination/planning/release-calendar.ts";
+import { StallAllowance } from "../../base/coordination/planning/stall-allowance.ts";
+import { HOLD_MARGIN, WORK_MARGIN } from "../../base/coordination/planning/worker-speed.ts";
+import type { Load, Observation } from "../../base/coordination/prediction/prediction.ts";
+import { isPerson } from "../../base/coordination/registry/timing-class.ts";
+import { isNamedRow } from "../../base/coordination/topology/topology.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";

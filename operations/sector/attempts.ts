@@ -1,4 +1,4 @@
-import { setNewest } from "../../coordination/primitives/bounded-map.ts";
+import { setNewest } from "../../base/coordination/primitives/bounded-map.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 

@@ -1,5 +1,5 @@
 import type { MeshPlan, ThreadView } from "../../actors/thread/memory.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
 import { Custody } from "../../mailbox/custody.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";

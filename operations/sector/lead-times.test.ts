@@ -1,8 +1,8 @@
 // The work queued ahead of a new message, in units of such a message.
 import { expect, test } from "vitest";
-import { createPredictor } from "../../coordination/prediction/prediction.ts";
-import { observeProcessing, reportLatency } from "../../coordination/registry/profile.ts";
-import { createRegistry, registryBytes } from "../../coordination/registry/registry.ts";
+import { createPredictor } from "../../base/coordination/prediction/prediction.ts";
+import { observeProcessing, reportLatency } from "../../base/coordination/registry/profile.ts";
+import { createRegistry, registryBytes } from "../../base/coordination/registry/registry.ts";
 import { isUsuallyInTime, queuedWork } from "./lead-times.ts";
 
 const BARE = { tMs: 0, weight: 1, queuedWork: 0 };

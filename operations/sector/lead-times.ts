@@ -1,27 +1,27 @@
 /** Lead times, and the rule for skipping an agent. A worker plans with them, and main forecasts with the same code. */
 
 import type { MeshPlan, ThreadView } from "../../actors/thread/memory.ts";
-import { arrivalColumns } from "../../coordination/prediction/arrival-columns.ts";
+import { arrivalColumns } from "../../base/coordination/prediction/arrival-columns.ts";
 import {
   ActionEstimates,
   type Estimates,
   Evidence,
   forgetArrivals,
   forgetClusterArrivals,
-} from "../../coordination/prediction/estimates.ts";
+} from "../../base/coordination/prediction/estimates.ts";
 import {
   createPredictor,
   type Load,
   type Observation,
   type Predictor,
-} from "../../coordination/prediction/prediction.ts";
+} from "../../base/coordination/prediction/prediction.ts";
 import {
   FLAG_LATENCY_REPORTED,
   FLAG_PROCESSING_MEASURED,
   type Registry,
-} from "../../coordination/registry/registry.ts";
-import { isPerson, timingClass } from "../../coordination/registry/timing-class.ts";
-import { type IndexRange, sectorsOfWorker } from "../../coordination/topology/placement.ts";
+} from "../../base/coordination/registry/registry.ts";
+import { isPerson, timingClass } from "../../base/coordination/registry/timing-class.ts";
+import { type IndexRange, sectorsOfWorker } from "../../base/coordination/topology/placement.ts";
 import type { TimedAction } from "./timed-action.ts";
 
 /** With fewer samples than this, an agent's estimate is unreliable. */

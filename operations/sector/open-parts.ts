@@ -4,7 +4,7 @@ import type { SharedPayloads } from "../../actors/sending/shared-payloads.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import type { TurnRunner } from "../../actors/turns/turn-runner.ts";
-import { MARK_SKIPPED } from "../../coordination/registry/operation-mark.ts";
+import { MARK_SKIPPED } from "../../base/coordination/registry/operation-mark.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import {
   ABSENT_LEAD,

@@ -5,9 +5,10 @@ import {
   type SharedPayloads,
 } from "../../actors/sending/shared-payloads.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import type { OperationEnvelope } from "../../api/actor/context.ts";
-import type { MeshMessage, Verb } from "../../api/actor/message.ts";
-import { addressOf } from "../../coordination/topology/address.ts";
+import type { OperationEnvelope } from "../../base/api/actor/context.ts";
+import type { MeshMessage, Verb } from "../../base/api/actor/message.ts";
+import { addressOf } from "../../base/coordination/topology/address.ts";
+import { wallOffsetMs } from "../../base/platform/clock.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import {
   DIGEST_WORDS,
@@ -17,7 +18,6 @@ import {
   ROW_PROCESSING,
 } from "../../mailbox/operation-frame.ts";
 import { allowCopies } from "../../mailbox/values/private-fields.ts";
-import { wallOffsetMs } from "../../platform/clock.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
 /** One agent's envelope for an operation. Read it during the turn, because the frame may be freed afterwards. */

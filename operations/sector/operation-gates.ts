@@ -1,7 +1,7 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { GateState, type OperationTimes } from "../../actors/thread/wave-gate.ts";
+import { wallOffsetMs } from "../../base/platform/clock.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
-import { wallOffsetMs } from "../../platform/clock.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
 /** A smaller step of the wall clock may be noticed by only one thread, ms. */

@@ -7,7 +7,7 @@ import {
   MARK_READY,
   markByte,
   type OperationMark,
-} from "../../coordination/registry/operation-mark.ts";
+} from "../../base/coordination/registry/operation-mark.ts";
 import { OperationFlag, ROW_ACT_ERROR } from "../../mailbox/operation-frame.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 

@@ -4,11 +4,15 @@ import { isTraced } from "../../actors/sending/spans.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import type { TurnRunner } from "../../actors/turns/turn-runner.ts";
-import { isOver } from "../../coordination/registry/agent-state.ts";
-import { MARK_PLANNED, MARK_SENT, markByte } from "../../coordination/registry/operation-mark.ts";
-import { ABSENT } from "../../coordination/registry/presence.ts";
-import { SKIP_MARKS } from "../../coordination/routing/routes.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
+import { isOver } from "../../base/coordination/registry/agent-state.ts";
+import {
+  MARK_PLANNED,
+  MARK_SENT,
+  markByte,
+} from "../../base/coordination/registry/operation-mark.ts";
+import { ABSENT } from "../../base/coordination/registry/presence.ts";
+import { SKIP_MARKS } from "../../base/coordination/routing/routes.ts";
+import { isNamedRow } from "../../base/coordination/topology/topology.ts";
 import { SKIPPED } from "../../mailbox/journal-entry.ts";
 import { OperationFlag, ROW_LEAD } from "../../mailbox/operation-frame.ts";
 import { WorkClass } from "../../mailbox/run-queue.ts";

@@ -2,15 +2,15 @@ import type { AgentCell } from "../../actors/cell/cell.ts";
 import type { CellTable } from "../../actors/cell/cell-table.ts";
 import type { Hooks } from "../../actors/hooks.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { NOT_STARTED, OFFLINE } from "../../coordination/registry/agent-state.ts";
-import { FLAG_ACTS } from "../../coordination/registry/registry.ts";
-import { actFetchesReport } from "../../coordination/registry/remote-signs.ts";
-import { FROZEN_MARKS } from "../../coordination/routing/routes.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { NOT_STARTED, OFFLINE } from "../../base/coordination/registry/agent-state.ts";
+import { FLAG_ACTS } from "../../base/coordination/registry/registry.ts";
+import { actFetchesReport } from "../../base/coordination/registry/remote-signs.ts";
+import { FROZEN_MARKS } from "../../base/coordination/routing/routes.ts";
+import { isNamedRow } from "../../base/coordination/topology/topology.ts";
+import { wallOffsetMs } from "../../base/platform/clock.ts";
+import { widenIntegerFields } from "../../base/platform/field-widening.ts";
 import { CONTROL_LEASE_END_F64 } from "../../mailbox/layout.ts";
-import { wallOffsetMs } from "../../platform/clock.ts";
-import { widenIntegerFields } from "../../platform/field-widening.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
 /** Minimum time after T in which agents that were READY by the deadline may begin to act, ms. */

@@ -1,9 +1,9 @@
 import type { ThreadView } from "../../actors/thread/memory.ts";
 import { NO_TIMER, type TimerId } from "../../actors/thread/timer-wheel.ts";
 import type { OperationTimes } from "../../actors/thread/wave-gate.ts";
-import { mapWords } from "../../coordination/primitives/bitmap.ts";
-import type { Registry } from "../../coordination/registry/registry.ts";
-import { coordinatorOf, sectorOf } from "../../coordination/topology/topology.ts";
+import { mapWords } from "../../base/coordination/primitives/bitmap.ts";
+import type { Registry } from "../../base/coordination/registry/registry.ts";
+import { coordinatorOf, sectorOf } from "../../base/coordination/topology/topology.ts";
 import { embargoUntil, NO_EMBARGO } from "../../mailbox/embargo.ts";
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";

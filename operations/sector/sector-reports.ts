@@ -1,7 +1,7 @@
 import type { Hooks } from "../../actors/hooks.ts";
 import type { Outbox } from "../../actors/sending/outbox.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { mapWords } from "../../coordination/primitives/bitmap.ts";
+import { mapWords } from "../../base/coordination/primitives/bitmap.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import {
   OperationFlag,

@@ -1,10 +1,10 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { longestStallMs } from "../../actors/thread/stalls.ts";
-import type { Probe } from "../../api/actor/behavior.ts";
-import { observeProcessing, reportLatency } from "../../coordination/registry/profile.ts";
-import { FLAG_LATENCY_REPORTED } from "../../coordination/registry/registry.ts";
-import { SelfReports } from "../../coordination/safeguards/self-reports.ts";
-import { clusterOf } from "../../coordination/topology/topology.ts";
+import type { Probe } from "../../base/api/actor/behavior.ts";
+import { observeProcessing, reportLatency } from "../../base/coordination/registry/profile.ts";
+import { FLAG_LATENCY_REPORTED } from "../../base/coordination/registry/registry.ts";
+import { SelfReports } from "../../base/coordination/safeguards/self-reports.ts";
+import { clusterOf } from "../../base/coordination/topology/topology.ts";
 import type { ArrivalPlanner } from "./arrival-planner.ts";
 
 /** A measurement is dropped when the thread was stalled for more than this share of it. */

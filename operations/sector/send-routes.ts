@@ -1,7 +1,7 @@
 import type { OperationFacts, SharedPayloads } from "../../actors/sending/shared-payloads.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { SKIP_MARKS } from "../../coordination/routing/routes.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { SKIP_MARKS } from "../../base/coordination/routing/routes.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { SectorOperation } from "./sector-operation.ts";

@@ -2,8 +2,8 @@
 
 import type { NameTable } from "../../actors/thread/name-table.ts";
 import { hashOf } from "../../actors/thread/names.ts";
-import { kindOfName } from "../../api/named/name.ts";
-import type { KindOutline } from "../../api/named/named-agents.ts";
+import { kindOfName } from "../../base/api/named/name.ts";
+import type { KindOutline } from "../../base/api/named/named-agents.ts";
 
 /** An action that is run at T. */
 export interface TimedAction {
@@ -16,7 +16,7 @@ export interface TimedAction {
 /** The kinds do not change while a mesh runs, and parsing them takes longer than planning a small operation. */
 const outlines = new WeakMap<NameTable, readonly KindOutline[]>();
 
-/** The action of a call (`named/calls/calls.ts`), which is its first string after the name; undefined for other payloads. */
+/** The action of a call (`features/named/calls/calls.ts`), which is its first string after the name; undefined for other payloads. */
 export function timedActionOf(
   names: NameTable | undefined,
   payload: unknown,

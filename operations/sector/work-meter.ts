@@ -1,7 +1,7 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { unmeasuredWorkMs } from "../../actors/thread/worker-time.ts";
 import type { TurnTimes } from "../../actors/turns/turn-times.ts";
-import { workAfter } from "../../coordination/planning/worker-speed.ts";
+import { workAfter } from "../../base/coordination/planning/worker-speed.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
 /** The time between two readings of the processor time, ms. Less work than this cannot be measured. */

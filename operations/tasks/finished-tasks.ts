@@ -1,4 +1,4 @@
-import type { FinishedTasks } from "../../api/mesh/task-api.ts";
+import type { FinishedTasks } from "../../base/api/mesh/task-api.ts";
 
 /** Totals of the finished tasks, by capability and class. */
 export class FinishedTotals {

@@ -1,9 +1,9 @@
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
 import { isName } from "../../actors/thread/addresses.ts";
-import type { TaskRefusal } from "../../api/actor/delegation.ts";
-import { checkWholeNumber, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
-import type { Peers } from "../../api/mesh/peers.ts";
+import type { TaskRefusal } from "../../base/api/actor/delegation.ts";
+import { checkWholeNumber, MeshError, UnknownActorError } from "../../base/api/actor/errors.ts";
+import type { Peers } from "../../base/api/mesh/peers.ts";
 import type {
   ClassRecord,
   Misassignment,
@@ -12,17 +12,17 @@ import type {
   ReassignResult,
   Tasks,
   ToldTasks,
-} from "../../api/mesh/task-api.ts";
-import { kindOfName } from "../../api/named/name.ts";
-import { ACTIVE } from "../../coordination/registry/agent-state.ts";
-import { hasCapability } from "../../coordination/registry/capability.ts";
-import { reportedState } from "../../coordination/registry/presence.ts";
-import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
+} from "../../base/api/mesh/task-api.ts";
+import { kindOfName } from "../../base/api/named/name.ts";
+import { ACTIVE } from "../../base/coordination/registry/agent-state.ts";
+import { hasCapability } from "../../base/coordination/registry/capability.ts";
+import { reportedState } from "../../base/coordination/registry/presence.ts";
+import { addressOf, indexOfAddress } from "../../base/coordination/topology/address.ts";
 import {
   IMPEDANCE_CLASSES,
   impedanceClassName,
-} from "../../coordination/topology/impedance-class.ts";
-import { withinMs } from "../../platform/promises.ts";
+} from "../../base/coordination/topology/impedance-class.ts";
+import { withinMs } from "../../base/platform/promises.ts";
 import type { Delegations } from "./delegations.ts";
 import type { Attempt } from "./task.ts";
 import { type ForecastPorts, forecastTasks } from "./task-forecaster.ts";

@@ -2,16 +2,16 @@ import { setMaxListeners } from "node:events";
 import { resolve } from "../../actors/cell/resolve.ts";
 import type { AskSender } from "../../actors/messaging/ask-sender.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
-import type { AskOptions } from "../../api/actor/context.ts";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { ActorRef, Target } from "../../api/actor/ref.ts";
-import { isRefusal } from "../../api/actor/refusal.ts";
-import type { Answer } from "../../api/actor/result.ts";
-import type { AgentSelection, AskGroups, AskSelection } from "../../api/mesh/operation-api.ts";
-import { writeMeaning } from "../../coordination/conflicts/written-value.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { tagOf } from "../../coordination/registry/child-ref.ts";
-import { contradicting } from "../../coordination/safeguards/disagreement.ts";
+import type { AskOptions } from "../../base/api/actor/context.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import type { ActorRef, Target } from "../../base/api/actor/ref.ts";
+import { isRefusal } from "../../base/api/actor/refusal.ts";
+import type { Answer } from "../../base/api/actor/result.ts";
+import type { AgentSelection, AskGroups, AskSelection } from "../../base/api/mesh/operation-api.ts";
+import { writeMeaning } from "../../base/coordination/conflicts/written-value.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { tagOf } from "../../base/coordination/registry/child-ref.ts";
+import { contradicting } from "../../base/coordination/safeguards/disagreement.ts";
 import { nowOf, type OperationPorts } from "../orchestrator/operation-ports.ts";
 
 /** Default sample size. */

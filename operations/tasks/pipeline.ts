@@ -4,17 +4,17 @@ import { checkSendOptions } from "../../actors/sending/send-options.ts";
 import { coordinatorOfName, isName } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { checkKey } from "../../actors/thread/names.ts";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { Answer } from "../../api/actor/result.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import type { Answer } from "../../base/api/actor/result.ts";
 import type {
   ActionStage,
   PipelineOptions,
   PipelineResult,
   PipelineStage,
-} from "../../api/mesh/operation-api.ts";
-import { answerOf, type Call } from "../../api/named/call.ts";
-import { keyOfName, kindOfName } from "../../api/named/name.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+} from "../../base/api/mesh/operation-api.ts";
+import { answerOf, type Call } from "../../base/api/named/call.ts";
+import { keyOfName, kindOfName } from "../../base/api/named/name.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import type { Delegations } from "./delegations.ts";
 import type { OutsideAsks } from "./outside-asks.ts";
 import { outcomeOfAnswer } from "./task-outcomes.ts";

@@ -1,8 +1,11 @@
-import type { TaskForecast, Tasks } from "../../api/mesh/task-api.ts";
-import { ACTIVE } from "../../coordination/registry/agent-state.ts";
-import { type CapabilityTable, hasCapability } from "../../coordination/registry/capability.ts";
-import { reportedState } from "../../coordination/registry/presence.ts";
-import { addressOf } from "../../coordination/topology/address.ts";
+import type { TaskForecast, Tasks } from "../../base/api/mesh/task-api.ts";
+import { ACTIVE } from "../../base/coordination/registry/agent-state.ts";
+import {
+  type CapabilityTable,
+  hasCapability,
+} from "../../base/coordination/registry/capability.ts";
+import { reportedState } from "../../base/coordination/registry/presence.ts";
+import { addressOf } from "../../base/coordination/topology/address.ts";
 import type { OperationPorts } from "../orchestrator/operation-ports.ts";
 import { outstandingWork } from "../sector/lead-times.ts";
 

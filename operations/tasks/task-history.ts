@@ -1,4 +1,4 @@
-import { setNewest } from "../../coordination/primitives/bounded-map.ts";
+import { setNewest } from "../../base/coordination/primitives/bounded-map.ts";
 import type { AgentFacts, Attempt, Outcome, TaskRequest } from "./task.ts";
 
 /** Types of task whose history is kept. The least recently assigned type is forgotten first. */

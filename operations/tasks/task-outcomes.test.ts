@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ready } from "../../api/actor/result.ts";
+import { ready } from "../../base/api/actor/result.ts";
 import { isUncertain } from "./task-outcomes.ts";
 
 test("a service's result that quotes the error of a lost node is not that error", () => {

@@ -1,13 +1,13 @@
 /** Tells from an agent's answer or error how its attempt has ended. */
 
 import { POISON_REASON } from "../../actors/sending/dead-letter-code.ts";
-import type { FailedTask } from "../../api/actor/delegation.ts";
-import { thrownMessage } from "../../api/actor/error-details.ts";
-import { isRefusal } from "../../api/actor/refusal.ts";
-import type { Answer } from "../../api/actor/result.ts";
-import { type ErrorReply, errorIn } from "../../api/named/call.ts";
-import { ConflictError } from "../../api/named/conflict-error.ts";
-import { notBegunIn } from "../../api/operation/not-begun.ts";
+import type { FailedTask } from "../../base/api/actor/delegation.ts";
+import { thrownMessage } from "../../base/api/actor/error-details.ts";
+import { isRefusal } from "../../base/api/actor/refusal.ts";
+import type { Answer } from "../../base/api/actor/result.ts";
+import { type ErrorReply, errorIn } from "../../base/api/named/call.ts";
+import { ConflictError } from "../../base/api/named/conflict-error.ts";
+import { notBegunIn } from "../../base/api/operation/not-begun.ts";
 import type { Outcome, OutcomeKind } from "./task.ts";
 
 /** Characters that are kept of the reason for handing a task back. */

@@ -1,14 +1,14 @@
 /** What the queue of tasks reads from the registry, the routes and the predictor. */
 
 import { HEADER_VERB } from "../../actors/thread/names.ts";
-import { UndeliverableError } from "../../api/actor/errors.ts";
-import { actionOf, isCall } from "../../api/named/call.ts";
-import { ACTIVE } from "../../coordination/registry/agent-state.ts";
-import { isVacantPlace } from "../../coordination/registry/place-departures.ts";
-import { ABSENT, PRESENT } from "../../coordination/registry/presence.ts";
-import { isPerson } from "../../coordination/registry/timing-class.ts";
-import { indexOfAddress } from "../../coordination/topology/address.ts";
-import { isNamedRow, type Topology } from "../../coordination/topology/topology.ts";
+import { UndeliverableError } from "../../base/api/actor/errors.ts";
+import { actionOf, isCall } from "../../base/api/named/call.ts";
+import { ACTIVE } from "../../base/coordination/registry/agent-state.ts";
+import { isVacantPlace } from "../../base/coordination/registry/place-departures.ts";
+import { ABSENT, PRESENT } from "../../base/coordination/registry/presence.ts";
+import { isPerson } from "../../base/coordination/registry/timing-class.ts";
+import { indexOfAddress } from "../../base/coordination/topology/address.ts";
+import { isNamedRow, type Topology } from "../../base/coordination/topology/topology.ts";
 import type { OperationPorts } from "../orchestrator/operation-ports.ts";
 import { ANY_AGENT } from "../orchestrator/selection.ts";
 import { outstandingWork } from "../sector/lead-times.ts";

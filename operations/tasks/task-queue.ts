@@ -8,9 +8,9 @@
  * A task returns to `waiting` when its attempt ends without deciding it, when it is moved, or when it is idempotent and
  * its agents are down. An attempt can outlast its task, and occupies its agent until it has an outcome.
  */
-import { MeshError } from "../../api/actor/errors.ts";
-import type { TaskCounts } from "../../api/mesh/task-api.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { TaskCounts } from "../../base/api/mesh/task-api.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import { AgentChoice, type Choice } from "./agent-choice.ts";
 import { type AgentFacts, type Attempt, type Ending, Task, type TaskRequest } from "./task.ts";
 import { type AgentRecord, TaskHistory } from "./task-history.ts";

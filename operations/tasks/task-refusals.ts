@@ -1,6 +1,6 @@
 /** Remembers which agents have handed tasks back, so that reports and errors can say why tasks wait. */
-import type { TaskRefusal } from "../../api/actor/delegation.ts";
-import { setNewest } from "../../coordination/primitives/bounded-map.ts";
+import type { TaskRefusal } from "../../base/api/actor/delegation.ts";
+import { setNewest } from "../../base/coordination/primitives/bounded-map.ts";
 import type { AgentFacts, Attempt, Outcome, Pool } from "./task.ts";
 import type { AgentRecord } from "./task-history.ts";
 

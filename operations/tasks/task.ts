@@ -1,8 +1,8 @@
 /** A task in the queue, its attempts, and what the queue needs to know about agents. Times are of the mesh clock. */
 
-import type { Answer } from "../../api/actor/result.ts";
-import type { PlaceDepartures } from "../../coordination/registry/place-departures.ts";
-import { Deferred } from "../../platform/promises.ts";
+import type { Answer } from "../../base/api/actor/result.ts";
+import type { PlaceDepartures } from "../../base/coordination/registry/place-departures.ts";
+import { Deferred } from "../../base/platform/promises.ts";
 
 /** The agents that may get a task. Tasks with the same `key` wait in one line. */
 export interface Pool {

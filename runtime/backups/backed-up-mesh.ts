@@ -1,7 +1,7 @@
-import type { BackupOptions, BackupResult } from "../../api/mesh/backup-api.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import type { MeshStatus } from "../../api/mesh/status-api.ts";
-import { systemClock } from "../../platform/clock.ts";
+import type { BackupOptions, BackupResult } from "../../base/api/mesh/backup-api.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import type { MeshStatus } from "../../base/api/mesh/status-api.ts";
+import { systemClock } from "../../base/platform/clock.ts";
 import { endLoadingRestore } from "../../storage/pending-restore.ts";
 import type { Settings } from "../config/options.ts";
 import { serviceOptions } from "../main/service-options.ts";

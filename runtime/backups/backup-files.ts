@@ -15,24 +15,24 @@ import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { thrownMessage } from "../../api/actor/error-details.ts";
-import { MeshError } from "../../api/actor/errors.ts";
+import { thrownMessage } from "../../base/api/actor/error-details.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
 import type {
   Backup,
   BackupFile,
   BackupOptions,
   BackupManifest as Manifest,
-} from "../../api/mesh/backup-api.ts";
-import { type Cut, checkCoverage, type LiveCut } from "../../api/mesh/cut.ts";
-import { VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
-import { createTopology, isNamedRow } from "../../coordination/topology/topology.ts";
-import { countNamedInSteps, damagedIn } from "../../named/stores/cut-counts.ts";
-import { systemClock } from "../../platform/clock.ts";
-import { retentionDateMs } from "../../platform/dates.ts";
-import { flushDirectory, flushFile } from "../../platform/files/atomic-write.ts";
-import { closeChunks } from "../../platform/files/file-chunks.ts";
-import { makeFolder } from "../../platform/files/make-directory.ts";
-import { packageVersion } from "../../platform/version.ts";
+} from "../../base/api/mesh/backup-api.ts";
+import { type Cut, checkCoverage, type LiveCut } from "../../base/api/mesh/cut.ts";
+import { VACANT_SLOT } from "../../base/coordination/registry/agent-state.ts";
+import { createTopology, isNamedRow } from "../../base/coordination/topology/topology.ts";
+import { systemClock } from "../../base/platform/clock.ts";
+import { retentionDateMs } from "../../base/platform/dates.ts";
+import { flushDirectory, flushFile } from "../../base/platform/files/atomic-write.ts";
+import { closeChunks } from "../../base/platform/files/file-chunks.ts";
+import { makeFolder } from "../../base/platform/files/make-directory.ts";
+import { packageVersion } from "../../base/platform/version.ts";
+import { countNamedInSteps, damagedIn } from "../../features/named/stores/cut-counts.ts";
 import { readCut, writeCut } from "../../storage/freeze/cut-file.ts";
 import { countStates } from "../../storage/freeze/cut-states.ts";
 import { copyLog } from "../../supervisors/conflicts/store/log-copier.ts";

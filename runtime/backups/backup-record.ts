@@ -1,9 +1,9 @@
 /** Where a mesh remembers its backups, which may be on a disk that it cannot see now. */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import type { BackupRecord } from "../../api/mesh/backup-api.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { readIfPresent, replaceFile } from "../../platform/files/atomic-write.ts";
+import type { BackupRecord } from "../../base/api/mesh/backup-api.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { readIfPresent, replaceFile } from "../../base/platform/files/atomic-write.ts";
 
 const FILE = "backups.json";
 

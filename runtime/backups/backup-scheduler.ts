@@ -3,10 +3,10 @@
  *
  * A failed backup is logged, and retried after a minute. The delay doubles up to an hour.
  */
-import { thrownMessage } from "../../api/actor/error-details.ts";
-import type { Log } from "../../api/actor/ports.ts";
-import { type CronTimes, nextCronMs } from "../../named/schedules/cron.ts";
-import { backOffMs } from "../../platform/back-off.ts";
+import { thrownMessage } from "../../base/api/actor/error-details.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
+import { backOffMs } from "../../base/platform/back-off.ts";
+import { type CronTimes, nextCronMs } from "../../features/named/schedules/cron.ts";
 import type { BackupRecords } from "./backup-record.ts";
 
 const RETRY_BACK_OFF = { firstMs: 60_000, mostMs: 3_600_000 };

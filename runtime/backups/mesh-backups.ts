@@ -2,22 +2,22 @@
 
 import { randomUUID } from "node:crypto";
 import { resolve } from "node:path";
-import { thrownMessage } from "../../api/actor/error-details.ts";
-import { InvalidOptionError, MeshStoppedError } from "../../api/actor/errors.ts";
-import type { Log } from "../../api/actor/ports.ts";
+import { thrownMessage } from "../../base/api/actor/error-details.ts";
+import { InvalidOptionError, MeshStoppedError } from "../../base/api/actor/errors.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
 import type {
   Backup,
   BackupOptions,
   BackupResult,
   BackupStatus,
-} from "../../api/mesh/backup-api.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { checkOptions } from "../../client/options.ts";
-import { systemClock, wallNowMs } from "../../platform/clock.ts";
-import { backupsOf } from "../../platform/files/data-paths.ts";
-import { closeChunks } from "../../platform/files/file-chunks.ts";
-import { withDeadline, withinMs } from "../../platform/promises.ts";
-import { startTicker } from "../../platform/ticker.ts";
+} from "../../base/api/mesh/backup-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import { systemClock, wallNowMs } from "../../base/platform/clock.ts";
+import { backupsOf } from "../../base/platform/files/data-paths.ts";
+import { closeChunks } from "../../base/platform/files/file-chunks.ts";
+import { withDeadline, withinMs } from "../../base/platform/promises.ts";
+import { startTicker } from "../../base/platform/ticker.ts";
+import { checkOptions } from "../../features/client/options.ts";
 import type { BackupPlan } from "../config/backup-plan.ts";
 import type { Settings } from "../config/options.ts";
 import { type BackupRecords, localBackupRecords } from "./backup-record.ts";

@@ -1,12 +1,12 @@
 /** Lets `export`, `import` and `destroy` work on a restored backup that no start has loaded yet. */
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import type { Cut } from "../../api/mesh/cut.ts";
-import { createTopology, isNamedRow } from "../../coordination/topology/topology.ts";
-import { restoreDump } from "../../named/stores/dump.ts";
-import { openSqliteStore } from "../../named/stores/sqlite-store.ts";
-import type { AgentStore } from "../../named/stores/store.ts";
-import { closeChunks } from "../../platform/files/file-chunks.ts";
+import type { Cut } from "../../base/api/mesh/cut.ts";
+import { createTopology, isNamedRow } from "../../base/coordination/topology/topology.ts";
+import { closeChunks } from "../../base/platform/files/file-chunks.ts";
+import { restoreDump } from "../../features/named/stores/dump.ts";
+import { openSqliteStore } from "../../features/named/stores/sqlite-store.ts";
+import type { AgentStore } from "../../features/named/stores/store.ts";
 import { readCut, writeCut } from "../../storage/freeze/cut-file.ts";
 import type { StoppedJournal } from "../../storage/journal/stopped-journal.ts";
 import { storedCalls } from "../../storage/journal/stored-calls.ts";

@@ -1,6 +1,6 @@
 /** A backup has no operations, because a restore would run them at a time that no operator has chosen. */
 
-import type { Cut } from "../../api/mesh/cut.ts";
+import type { Cut } from "../../base/api/mesh/cut.ts";
 import { decodeItem, isRecord } from "../../operations/agenda/agenda-record.ts";
 
 /** A mesh snapshot without its operations. Their sectors' parts count as handled. Cancellations stay, so that a plan cannot undo them. */

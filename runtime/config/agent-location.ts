@@ -1,6 +1,6 @@
 /** Refuses a `store` that looks as if it kept the named agents, but does not. */
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
 import { hasKinds } from "./remote-kinds.ts";
 
 /** Throws InvalidOptionError if the options have kinds and a `store`, and do not say where the agents are kept. */

@@ -1,20 +1,24 @@
 import { resolve as resolvePath } from "node:path";
 import { pathToFileURL } from "node:url";
 import { isDeepStrictEqual } from "node:util";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { AgentSource, AgentsByClass } from "../../api/mesh/agent-api.ts";
-import type { LlmAgentOptions } from "../../api/mesh/llm-api.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import { addressOf } from "../../coordination/topology/address.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import type { AgentSource, AgentsByClass } from "../../base/api/mesh/agent-api.ts";
+import type { LlmAgentOptions } from "../../base/api/mesh/llm-api.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import { addressOf } from "../../base/coordination/topology/address.ts";
 import {
   IMPEDANCE_CLASSES,
   type ImpedanceClass,
   impedanceClassName,
-} from "../../coordination/topology/impedance-class.ts";
-import { isNamedRow, namedRowsOf, type Topology } from "../../coordination/topology/topology.ts";
-import type { PlacedTree } from "../../coordination/topology/tree.ts";
-import type { ModelPlan } from "../../named/llm/thread-model.ts";
-import { codeUrl } from "../../platform/package-files.ts";
+} from "../../base/coordination/topology/impedance-class.ts";
+import {
+  isNamedRow,
+  namedRowsOf,
+  type Topology,
+} from "../../base/coordination/topology/topology.ts";
+import type { PlacedTree } from "../../base/coordination/topology/tree.ts";
+import { codeUrl } from "../../base/platform/package-files.ts";
+import type { ModelPlan } from "../../features/named/llm/thread-model.ts";
 import { hasKinds, readRemoteKinds, workerSettingsOf } from "./remote-kinds.ts";
 import { roleOptions } from "./tree-option.ts";
 
@@ -241,13 +245,13 @@ function moduleOf(source: AgentSource, meshOptions: MeshOptions, field = "agent"
 
 /** The URL of a built-in kind's module. It is not imported, because adapters load on demand. */
 export function kindUrl(kind: string): string {
-  const folder = kind === "trace" ? "testing/demo" : `network/adapters/${kind}`;
+  const folder = kind === "trace" ? "testing/demo" : `features/network/adapters/${kind}`;
   return codeUrl(`${folder}/${kind}-agent.ts`).href;
 }
 
 /** The URL of the module that runs the rows of named agents. */
 export function namedUrl(): string {
-  return codeUrl("named/named-agent.ts").href;
+  return codeUrl("features/named/named-agent.ts").href;
 }
 
 /** Whether a module is a user's file rather than a built-in kind. */

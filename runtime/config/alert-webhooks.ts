@@ -1,9 +1,9 @@
 /** Reads the `alerts` option. */
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import { isRecord } from "../../coordination/primitives/values.ts";
-import { KindOptions } from "../../platform/kind-options.ts";
-import { refuseVariables, variableHint } from "../../platform/variable-hint.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import { isRecord } from "../../base/coordination/primitives/values.ts";
+import { KindOptions } from "../../base/platform/kind-options.ts";
+import { refuseVariables, variableHint } from "../../base/platform/variable-hint.ts";
 import type { AlertFormat } from "../../supervisors/alerts/alert-formats.ts";
 
 const FIELDS = ["url", "format", "headers"];

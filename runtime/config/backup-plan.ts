@@ -1,9 +1,9 @@
 import { resolve } from "node:path";
-import { checkWholeNumber, InvalidOptionError } from "../../api/actor/errors.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import { type CronTimes, firstCronMs } from "../../named/schedules/cron.ts";
-import { systemClock, wallNowMs } from "../../platform/clock.ts";
-import { backupsOf } from "../../platform/files/data-paths.ts";
+import { checkWholeNumber, InvalidOptionError } from "../../base/api/actor/errors.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import { systemClock, wallNowMs } from "../../base/platform/clock.ts";
+import { backupsOf } from "../../base/platform/files/data-paths.ts";
+import { type CronTimes, firstCronMs } from "../../features/named/schedules/cron.ts";
 
 /** Highest value of `backups.keep`. */
 const MAX_KEPT_BACKUPS = 100_000;

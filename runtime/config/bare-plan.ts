@@ -1,5 +1,5 @@
 import { createMemory, type MeshPlan, planLanes } from "../../actors/thread/memory.ts";
-import { createTopology, type TopologyOptions } from "../../coordination/topology/topology.ts";
+import { createTopology, type TopologyOptions } from "../../base/coordination/topology/topology.ts";
 import { DEFAULT_BOUNDS } from "../../mailbox/overflow.ts";
 import { completeSupervision } from "../../supervisors/restart.ts";
 

@@ -1,6 +1,6 @@
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { Cut } from "../../api/mesh/cut.ts";
-import { type PlacedChild, placeIndices } from "../../coordination/topology/placement.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import type { Cut } from "../../base/api/mesh/cut.ts";
+import { type PlacedChild, placeIndices } from "../../base/coordination/topology/placement.ts";
 import { rowOf } from "../../mailbox/actor-resource.ts";
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import {

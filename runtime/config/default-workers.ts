@@ -1,6 +1,6 @@
 /** The number of workers of a mesh whose options give none. */
-import { usableCores } from "../../platform/cpu-quota.ts";
-import { is32Bit, workersThatFit } from "../../platform/heap.ts";
+import { usableCores } from "../../base/platform/cpu-quota.ts";
+import { is32Bit, workersThatFit } from "../../base/platform/heap.ts";
 
 /** Each worker reserves about 175 MiB of addresses for its messages, and needs more for its heap. */
 const MAX_32_BIT_WORKERS = 4;

@@ -5,15 +5,15 @@ import {
   type MeshPlan,
   planLanes,
 } from "../../actors/thread/memory.ts";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { Cut } from "../../api/mesh/cut.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { registryColumns } from "../../coordination/registry/registry.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import type { Cut } from "../../base/api/mesh/cut.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { registryColumns } from "../../base/coordination/registry/registry.ts";
+import { is32Bit } from "../../base/platform/heap.ts";
+import type { TrustPlan } from "../../base/trust/lanes/trust-plan.ts";
 import { smallOverflow } from "../../mailbox/overflow-memory.ts";
-import { is32Bit } from "../../platform/heap.ts";
 import { topologyFrom } from "../../storage/freeze/cut-topology.ts";
-import type { TrustPlan } from "../../trust/lanes/trust-plan.ts";
 import { custodyBytesFor } from "./custody-size.ts";
 import type { Settings } from "./options.ts";
 import { markPrograms, markUnclassified } from "./programs.ts";

@@ -1,12 +1,12 @@
-import { checkWholeNumber, InvalidOptionError } from "../../api/actor/errors.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import { withSpareRows } from "../../coordination/topology/spare-rows.ts";
+import { checkWholeNumber, InvalidOptionError } from "../../base/api/actor/errors.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import { withSpareRows } from "../../base/coordination/topology/spare-rows.ts";
 import {
   createTopology,
   type TopologyOptions,
   type TopologySize,
-} from "../../coordination/topology/topology.ts";
-import type { RefTable } from "../../coordination/topology/tree-refs.ts";
+} from "../../base/coordination/topology/topology.ts";
+import type { RefTable } from "../../base/coordination/topology/tree-refs.ts";
 import { topologyFrom } from "../../storage/freeze/cut-topology.ts";
 import { hasKinds } from "./remote-kinds.ts";
 

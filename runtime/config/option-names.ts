@@ -1,7 +1,11 @@
 /** The names of the options of `createMesh`, at every depth that has no reader of its own. */
 
-import { knownOptions, type OptionTable, type TableOf } from "../../api/actor/known-options.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
+import {
+  knownOptions,
+  type OptionTable,
+  type TableOf,
+} from "../../base/api/actor/known-options.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
 import { POLICY_OPTIONS } from "../../supervisors/policies.ts";
 
 const NAMES: TableOf<MeshOptions> = {

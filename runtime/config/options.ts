@@ -1,36 +1,36 @@
 import { resolve as resolvePath } from "node:path";
 import type { MeshPlan } from "../../actors/thread/memory.ts";
-import { checkWholeNumber, InvalidOptionError } from "../../api/actor/errors.ts";
-import { knownOptions } from "../../api/actor/known-options.ts";
-import type { Cut } from "../../api/mesh/cut.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import type { ReloadOptions } from "../../api/services/reload-api.ts";
-import { TRUST_LEVELS } from "../../api/services/trust-api.ts";
-import { PREDICTOR_KINDS } from "../../coordination/prediction/prediction.ts";
-import { ArgumentError } from "../../coordination/primitives/check.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+import { checkWholeNumber, InvalidOptionError } from "../../base/api/actor/errors.ts";
+import { knownOptions } from "../../base/api/actor/known-options.ts";
+import type { Cut } from "../../base/api/mesh/cut.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import type { ReloadOptions } from "../../base/api/services/reload-api.ts";
+import { TRUST_LEVELS } from "../../base/api/services/trust-api.ts";
+import { PREDICTOR_KINDS } from "../../base/coordination/prediction/prediction.ts";
+import { ArgumentError } from "../../base/coordination/primitives/check.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import {
   BREAKER_SETTINGS,
   type BreakerSettings,
-} from "../../coordination/safeguards/breaker-tree.ts";
+} from "../../base/coordination/safeguards/breaker-tree.ts";
 import {
   defaultSpawnCapacity,
   withSpawnCapacity,
-} from "../../coordination/topology/spawn-capacity.ts";
-import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
+} from "../../base/coordination/topology/spawn-capacity.ts";
+import { createTopology, type Topology } from "../../base/coordination/topology/topology.ts";
+import { systemSeed } from "../../base/platform/clock.ts";
+import { readStore, type StorePlan } from "../../base/platform/databases/store-plan.ts";
+import { defaultDataWaitMs } from "../../base/platform/deploys.ts";
+import type { TrustLevel } from "../../base/trust/lanes/trust-plan.ts";
 import { DEFAULT_BOUNDS, type MailboxBounds, type OverflowPolicy } from "../../mailbox/overflow.ts";
 import {
   MAX_DISK_OVERFLOW_BYTES,
   MAX_MEMORY_OVERFLOW_BYTES,
 } from "../../mailbox/overflow-memory.ts";
-import { systemSeed } from "../../platform/clock.ts";
-import { readStore, type StorePlan } from "../../platform/databases/store-plan.ts";
-import { defaultDataWaitMs } from "../../platform/deploys.ts";
 import { spawnRowsNeeded } from "../../storage/freeze/cut-rows.ts";
 import { topologyFrom } from "../../storage/freeze/cut-topology.ts";
 import { completeRegions, groupPolicies } from "../../supervisors/policies.ts";
 import { completeSupervision, RESTART_TYPES } from "../../supervisors/restart.ts";
-import type { TrustLevel } from "../../trust/lanes/trust-plan.ts";
 import { checkAgentLocation } from "./agent-location.ts";
 import { type AgentModules, readModules } from "./agent-modules.ts";
 import { readWebhooks, type Webhook } from "./alert-webhooks.ts";

@@ -1,8 +1,8 @@
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import type { RegistryColumns } from "../../coordination/registry/registry.ts";
-import { PEOPLE } from "../../coordination/topology/impedance-class.ts";
-import type { Topology, TopologyOptions } from "../../coordination/topology/topology.ts";
-import { roleAt } from "../../coordination/topology/tree.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import type { RegistryColumns } from "../../base/coordination/registry/registry.ts";
+import { PEOPLE } from "../../base/coordination/topology/impedance-class.ts";
+import type { Topology, TopologyOptions } from "../../base/coordination/topology/topology.ts";
+import { roleAt } from "../../base/coordination/topology/tree.ts";
 import { type AgentModules, canBePeople, isServiceAdapter } from "./agent-modules.ts";
 
 /**

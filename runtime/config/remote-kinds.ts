@@ -1,23 +1,27 @@
 /** Reads the `remoteKinds` option. */
 
 import { isKindName, MAX_KIND_BYTES } from "../../actors/thread/names.ts";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import { knownOptions } from "../../api/actor/known-options.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import { hasMembers, type RemoteKind, type RemoteKindOptions } from "../../api/named/devices.ts";
-import { isRecord } from "../../coordination/primitives/values.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import { knownOptions } from "../../base/api/actor/known-options.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import {
+  hasMembers,
+  type RemoteKind,
+  type RemoteKindOptions,
+} from "../../base/api/named/devices.ts";
+import { isRecord } from "../../base/coordination/primitives/values.ts";
 import {
   IMPEDANCE_CLASSES,
   impedanceClassIndex,
-} from "../../coordination/topology/impedance-class.ts";
-import type { MemberSettings, RemoteKindSettings } from "../../named/remote/protocol.ts";
+} from "../../base/coordination/topology/impedance-class.ts";
+import type { MemberSettings, RemoteKindSettings } from "../../features/named/remote/protocol.ts";
 import {
   checkMqttOptions,
   firmwareOf,
   joinsWhenCalled,
-} from "../../network/devices/mqtt/options.ts";
-import { readDocker } from "../../network/services/docker-options.ts";
-import { type Member, readMembers } from "../../network/services/options.ts";
+} from "../../features/network/devices/mqtt/options.ts";
+import { readDocker } from "../../features/network/services/docker-options.ts";
+import { type Member, readMembers } from "../../features/network/services/options.ts";
 
 const FIELDS: readonly (keyof RemoteKindOptions)[] = [
   "joinToken",

@@ -1,8 +1,8 @@
 /** Checks the keys of a tree's roles. */
 
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import { checkKey } from "../../api/mesh/key.ts";
-import { roleNamesOf, type TreeLayout } from "../../coordination/topology/tree.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import { checkKey } from "../../base/api/mesh/key.ts";
+import { roleNamesOf, type TreeLayout } from "../../base/coordination/topology/tree.ts";
 
 /** A copy of the keys at `path` in the options. Throws InvalidOptionError for an invalid or repeated key. */
 export function readKeys(path: string, keys: unknown): string[] {

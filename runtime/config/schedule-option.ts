@@ -1,11 +1,12 @@
 /** Checks the option `schedules`. */
 
 import { SCHEDULE_OPTIONS } from "../../actors/thread/call-options.ts";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import { knownOptions, type OptionTable } from "../../api/actor/known-options.ts";
-import type { CascadeSchedule } from "../../api/mesh/schedule-api.ts";
-import { attempt, defined } from "../../coordination/primitives/values.ts";
-import { firstCronMs, nextCronMs } from "../../named/schedules/cron.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import { knownOptions, type OptionTable } from "../../base/api/actor/known-options.ts";
+import type { CascadeSchedule } from "../../base/api/mesh/schedule-api.ts";
+import { attempt, defined } from "../../base/coordination/primitives/values.ts";
+import { isThenable } from "../../base/platform/promises.ts";
+import { firstCronMs, nextCronMs } from "../../features/named/schedules/cron.ts";
 import type { CheckedSchedule } from "../../operations/agenda/occurrences.ts";
 import {
   checkStrategy,
@@ -13,7 +14,6 @@ import {
   planGather,
   planOperation,
 } from "../../operations/orchestrator/operation-plan.ts";
-import { isThenable } from "../../platform/promises.ts";
 
 /** Maximum schedules of a mesh. */
 export const MAX_SCHEDULES = 1_000;

@@ -1,11 +1,17 @@
 /** Checks the option `tree`, and resolves it into a topology. */
-import { checkWholeNumber, InvalidOptionError } from "../../api/actor/errors.ts";
-import { knownOptions } from "../../api/actor/known-options.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import type { Tree, TreeAgents, TreeChanges, TreeGroup, TreeRole } from "../../api/mesh/tree.ts";
-import { defined, isRecord } from "../../coordination/primitives/values.ts";
-import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
-import { MAX_AGENTS, MAX_SHAPE } from "../../coordination/topology/shape.ts";
+import { checkWholeNumber, InvalidOptionError } from "../../base/api/actor/errors.ts";
+import { knownOptions } from "../../base/api/actor/known-options.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import type {
+  Tree,
+  TreeAgents,
+  TreeChanges,
+  TreeGroup,
+  TreeRole,
+} from "../../base/api/mesh/tree.ts";
+import { defined, isRecord } from "../../base/coordination/primitives/values.ts";
+import { IMPEDANCE_CLASSES } from "../../base/coordination/topology/impedance-class.ts";
+import { MAX_AGENTS, MAX_SHAPE } from "../../base/coordination/topology/shape.ts";
 import {
   clusterSizeOf,
   type GroupLayout,
@@ -13,7 +19,7 @@ import {
   type RoleLayout,
   shapeOfTree,
   type TreeLayout,
-} from "../../coordination/topology/tree.ts";
+} from "../../base/coordination/topology/tree.ts";
 import { checkKeysUnambiguous, readKeys } from "./role-keys.ts";
 
 /** No part begins with a digit, so that the number in `pump-2` cannot belong to the name. */

@@ -1,6 +1,6 @@
 /** The warning for a small tree that confines the named agents to fewer workers. */
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import { DEFAULT_SHAPE } from "../../coordination/topology/shape.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import { DEFAULT_SHAPE } from "../../base/coordination/topology/shape.ts";
 import { defaultWorkers } from "./default-workers.ts";
 import type { Settings } from "./options.ts";
 

@@ -1,16 +1,16 @@
 /** Completes a recovered store: adds what the journal has, and deletes what stays lost. */
 import { hashOf } from "../../actors/thread/names.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { isPatched, type RecordHead, readHead } from "../../named/state/record.ts";
-import { StateCodec } from "../../named/state/state-codec.ts";
-import { storedContents } from "../../named/stored-contents.ts";
-import { isDamaged } from "../../named/stores/damage.ts";
-import { FIRST_ROWS } from "../../named/stores/dump.ts";
-import { rangeAfter } from "../../named/stores/ordered-keys.ts";
-import { appendWrites, KEEP_ROWS, readWrites } from "../../named/stores/row-writes.ts";
-import type { DamagedAgent } from "../../named/stores/sqlite-check.ts";
-import type { AgentStore, StoredAgent } from "../../named/stores/store.ts";
-import { createLog } from "../../platform/logging/log.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { createLog } from "../../base/platform/logging/log.ts";
+import { isPatched, type RecordHead, readHead } from "../../features/named/state/record.ts";
+import { StateCodec } from "../../features/named/state/state-codec.ts";
+import { storedContents } from "../../features/named/stored-contents.ts";
+import { isDamaged } from "../../features/named/stores/damage.ts";
+import { FIRST_ROWS } from "../../features/named/stores/dump.ts";
+import { rangeAfter } from "../../features/named/stores/ordered-keys.ts";
+import { appendWrites, KEEP_ROWS, readWrites } from "../../features/named/stores/row-writes.ts";
+import type { DamagedAgent } from "../../features/named/stores/sqlite-check.ts";
+import type { AgentStore, StoredAgent } from "../../features/named/stores/store.ts";
 
 /** A transaction ends with the record that reaches this many bytes. */
 const BATCH_BYTES = 4 * 1024 * 1024;

@@ -1,19 +1,24 @@
 /** The files besides the journal's segments and the store that can stop a start. Each is read as a start reads it. */
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { errorText } from "../../coordination/primitives/values.ts";
-import { readSpendingFile } from "../../llm/spending-file.ts";
-import { NODE_FILES } from "../../network/nodes/node-files.ts";
-import { logFiles } from "../../platform/files/data-paths.ts";
+import { errorText } from "../../base/coordination/primitives/values.ts";
+import { logFiles } from "../../base/platform/files/data-paths.ts";
+import {
+  hasKeys,
+  type KeyEnvironment,
+  keyPaths,
+  readKeys,
+} from "../../base/trust/keys/key-files.ts";
+import { KeyStore } from "../../base/trust/keys/key-store.ts";
+import { checkLogSigner, logSignerPaths } from "../../base/trust/keys/log-signer.ts";
+import { isSealedByPassphrase } from "../../base/trust/keys/sealed-file.ts";
+import { readSpendingFile } from "../../features/llm/spending-file.ts";
+import { NODE_FILES } from "../../features/network/nodes/node-files.ts";
 import { JOURNAL_DIRECTORY, openJournalFiles } from "../../storage/journal/journal-files.ts";
 import { checkLog } from "../../supervisors/conflicts/store/log-copier.ts";
 import { adoptLog } from "../../supervisors/conflicts/store/sqlite-log.ts";
 import { threatsFile } from "../../supervisors/safeguards/threats-file.ts";
 import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
-import { hasKeys, type KeyEnvironment, keyPaths, readKeys } from "../../trust/keys/key-files.ts";
-import { KeyStore } from "../../trust/keys/key-store.ts";
-import { checkLogSigner, logSignerPaths } from "../../trust/keys/log-signer.ts";
-import { isSealedByPassphrase } from "../../trust/keys/sealed-file.ts";
 import { avoidedNamesFile } from "../data/avoided-names-file.ts";
 import { storedToken } from "../data/join-tokens.ts";
 

@@ -1,14 +1,14 @@
 /** Chooses and opens the store of named agents. */
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import { DECLARED_KIND, forgetDeclared } from "../../named/stores/declared-fields.ts";
-import { restoreDump } from "../../named/stores/dump.ts";
-import { openSqliteStore } from "../../named/stores/sqlite-store.ts";
-import type { AgentStore } from "../../named/stores/store.ts";
-import type { StorePlan } from "../../platform/databases/store-plan.ts";
-import { replaceFile } from "../../platform/files/atomic-write.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import type { StorePlan } from "../../base/platform/databases/store-plan.ts";
+import { replaceFile } from "../../base/platform/files/atomic-write.ts";
+import { DECLARED_KIND, forgetDeclared } from "../../features/named/stores/declared-fields.ts";
+import { restoreDump } from "../../features/named/stores/dump.ts";
+import { openSqliteStore } from "../../features/named/stores/sqlite-store.ts";
+import type { AgentStore } from "../../features/named/stores/store.ts";
 import type { MeshJournal } from "../../storage/journal/journal.ts";
 import { JOURNAL_DIRECTORY } from "../../storage/journal/journal-files.ts";
 import { readSizeOfJournal } from "../../storage/journal/journal-size.ts";
@@ -36,7 +36,7 @@ export async function openStore(
   isCopied: () => boolean,
 ): Promise<AgentStore> {
   if (dataDir === undefined || journal === undefined) {
-    const { MemoryStore } = await import("../../named/stores/memory-store.ts");
+    const { MemoryStore } = await import("../../features/named/stores/memory-store.ts");
     return withAgentsOf(from, new MemoryStore());
   }
   const folder = join(dataDir, JOURNAL_DIRECTORY);
@@ -53,7 +53,7 @@ export async function openStore(
   if (existsSync(sqlite)) throw otherStore(dataDir, "a single node, in SQLite");
   if (!existsSync(shared)) replaceFile(shared, new Uint8Array(0));
   const { mesh = "mesh" } = nodes;
-  const { PostgresStore } = await import("../../named/stores/postgres-store.ts");
+  const { PostgresStore } = await import("../../features/named/stores/postgres-store.ts");
   return PostgresStore.open({
     plan: plan as StorePlan,
     mesh,

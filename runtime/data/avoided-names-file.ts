@@ -1,9 +1,9 @@
 import { join } from "node:path";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { AvoidedRoute } from "../../api/mesh/operation-api.ts";
-import { isRecord, parseJson } from "../../coordination/primitives/values.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { AvoidedRoute } from "../../base/api/mesh/operation-api.ts";
+import { isRecord, parseJson } from "../../base/coordination/primitives/values.ts";
+import { readIfPresent, replaceFile } from "../../base/platform/files/atomic-write.ts";
 import type { AvoidedNamesStore } from "../../operations/orchestrator/avoided-names.ts";
-import { readIfPresent, replaceFile } from "../../platform/files/atomic-write.ts";
 
 const FORMAT = 1;
 

@@ -2,10 +2,10 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { RemoteKind } from "../../api/named/devices.ts";
-import { makeFile, replaceFile } from "../../platform/files/atomic-write.ts";
-import { decodeTextFile } from "../../platform/files/text-file.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { RemoteKind } from "../../base/api/named/devices.ts";
+import { makeFile, replaceFile } from "../../base/platform/files/atomic-write.ts";
+import { decodeTextFile } from "../../base/platform/files/text-file.ts";
 import { acceptsJoins, type RemoteKindPlan } from "../config/remote-kinds.ts";
 
 const TOKEN_BYTES = 24;

@@ -1,10 +1,10 @@
 /** A journal that has lost its end may have older records than the store. */
 
 import type { StoreProgress } from "../../actors/thread/store-progress.ts";
-import { isKnownFormat, readHead } from "../../named/state/record.ts";
-import { StateCodec } from "../../named/state/state-codec.ts";
-import { loadEach } from "../../named/stores/partial-loads.ts";
-import type { SqliteStore } from "../../named/stores/sqlite-store.ts";
+import { isKnownFormat, readHead } from "../../features/named/state/record.ts";
+import { StateCodec } from "../../features/named/state/state-codec.ts";
+import { loadEach } from "../../features/named/stores/partial-loads.ts";
+import type { SqliteStore } from "../../features/named/stores/sqlite-store.ts";
 import { ExtentFile } from "../../storage/journal/journal-extent.ts";
 
 /** What opening the SQLite store needs of the journal that belongs to it. */

@@ -2,8 +2,8 @@
 import { writeFileSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { readIfPresent } from "../../platform/files/atomic-write.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { readIfPresent } from "../../base/platform/files/atomic-write.ts";
 
 /** It has the path from the data directory, which stays valid when a project is moved with its data. */
 const FILE = "kinds.path";

@@ -7,16 +7,16 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { Log } from "../../api/actor/ports.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
 import {
   type BreakerPeriod,
   DAY_MS,
   MAX_BREAKER_PERIODS,
-} from "../../coordination/kpis/kpi-history.ts";
-import { KpiPeriod, type KpiPeriodJson } from "../../coordination/kpis/kpi-period.ts";
-import type { KpiStats, UnsavedHour } from "../../coordination/kpis/kpis.ts";
-import { flushDirectory, flushFile } from "../../platform/files/atomic-write.ts";
-import { SerialTasks } from "../../platform/promises.ts";
+} from "../../base/coordination/kpis/kpi-history.ts";
+import { KpiPeriod, type KpiPeriodJson } from "../../base/coordination/kpis/kpi-period.ts";
+import type { KpiStats, UnsavedHour } from "../../base/coordination/kpis/kpis.ts";
+import { flushDirectory, flushFile } from "../../base/platform/files/atomic-write.ts";
+import { SerialTasks } from "../../base/platform/promises.ts";
 
 const FORMAT = 1;
 /** Days that are kept. They are counted, so that a wrong date deletes none. */

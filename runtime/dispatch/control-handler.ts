@@ -12,20 +12,20 @@ import type {
   Request,
   StartTell,
 } from "../../actors/thread/control-requests.ts";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { BrowseQuery } from "../../api/named/browse.ts";
-import { BY_OPERATOR } from "../../api/services/incident-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { OFFLINE, staysDown } from "../../coordination/registry/agent-state.ts";
-import { rowOfRef } from "../../coordination/registry/child-ref.ts";
-import { addressOf } from "../../coordination/topology/address.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import type { BrowseQuery } from "../../base/api/named/browse.ts";
+import { BY_OPERATOR } from "../../base/api/services/incident-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { OFFLINE, staysDown } from "../../base/coordination/registry/agent-state.ts";
+import { rowOfRef } from "../../base/coordination/registry/child-ref.ts";
+import { addressOf } from "../../base/coordination/topology/address.ts";
 import {
   clusterOf,
   isNamedRow,
   kindOf,
   sectorOf,
   type Topology,
-} from "../../coordination/topology/topology.ts";
+} from "../../base/coordination/topology/topology.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import type { MessageEntry } from "../../mailbox/overflow-store.ts";

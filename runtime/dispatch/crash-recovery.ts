@@ -3,8 +3,13 @@ import { REHEARSED } from "../../actors/rehearsal/rehearsal.ts";
 import { DeadLetterCode } from "../../actors/sending/dead-letter-code.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import { wasInLater } from "../../actors/turns/later-messages.ts";
-import { isOver, NOT_STARTED, OFFLINE, STOPPED } from "../../coordination/registry/agent-state.ts";
-import { FLAG_LOST, rowsInUse } from "../../coordination/registry/registry.ts";
+import {
+  isOver,
+  NOT_STARTED,
+  OFFLINE,
+  STOPPED,
+} from "../../base/coordination/registry/agent-state.ts";
+import { FLAG_LOST, rowsInUse } from "../../base/coordination/registry/registry.ts";
 import type { Custody, RecoveredSlots } from "../../mailbox/custody.ts";
 import { isEmbargoed } from "../../mailbox/embargo.ts";
 import { FrameFlag, FrameKind, frameFlags } from "../../mailbox/frame.ts";

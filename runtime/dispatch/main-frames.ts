@@ -1,6 +1,6 @@
 import { readReceipts } from "../../actors/messaging/ack-batcher.ts";
 import { readResponses } from "../../actors/sending/packed-responses.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
 import { FrameKind, frameTrinary } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";

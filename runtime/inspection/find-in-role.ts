@@ -1,15 +1,15 @@
 /** `mesh.find` for a role, on main: has each worker search its states, and merges what they find. */
 import { REQUEST_MS } from "../../actors/messaging/control-sender.ts";
 import type { SearchReply, SearchRequest } from "../../actors/thread/control-requests.ts";
-import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
-import type { RoleFindOptions, RoleMatch } from "../../api/mesh/role-queries.ts";
-import { checkOptions } from "../../client/options.ts";
-import { sectorAddress } from "../../coordination/topology/address.ts";
-import type { IndexRange } from "../../coordination/topology/placement.ts";
-import { coordinatorOf } from "../../coordination/topology/topology.ts";
-import { parseWhere } from "../../named/queries/conditions.ts";
-import { checkedField } from "../../named/queries/fields.ts";
-import { FIND_RULES } from "../../named/queries/finder.ts";
+import { InvalidOptionError, MeshError } from "../../base/api/actor/errors.ts";
+import type { RoleFindOptions, RoleMatch } from "../../base/api/mesh/role-queries.ts";
+import { sectorAddress } from "../../base/coordination/topology/address.ts";
+import type { IndexRange } from "../../base/coordination/topology/placement.ts";
+import { coordinatorOf } from "../../base/coordination/topology/topology.ts";
+import { checkOptions } from "../../features/client/options.ts";
+import { parseWhere } from "../../features/named/queries/conditions.ts";
+import { checkedField } from "../../features/named/queries/fields.ts";
+import { FIND_RULES } from "../../features/named/queries/finder.ts";
 import { MatchList } from "./match-list.ts";
 import type { InspectionParts } from "./parts.ts";
 

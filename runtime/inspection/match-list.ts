@@ -1,7 +1,12 @@
 /** Collects the matches of a role that the workers send, and keeps only those that the order and the limit leave. */
-import type { RoleFindOptions, RoleMatch } from "../../api/mesh/role-queries.ts";
-import type { Condition } from "../../named/queries/conditions.ts";
-import { type ByteString, encodeScalar, HIGHEST, utf8Of } from "../../named/stores/ordered-keys.ts";
+import type { RoleFindOptions, RoleMatch } from "../../base/api/mesh/role-queries.ts";
+import type { Condition } from "../../features/named/queries/conditions.ts";
+import {
+  type ByteString,
+  encodeScalar,
+  HIGHEST,
+  utf8Of,
+} from "../../features/named/stores/ordered-keys.ts";
 
 interface Ranked {
   readonly match: RoleMatch;

@@ -4,12 +4,12 @@ import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-s
 import { coordinatorOfName, isName } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { TapReply } from "../../actors/thread/control-requests.ts";
-import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
-import type { TapEntry } from "../../api/services/tap-api.ts";
-import { STOPPED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
-import { refOf } from "../../coordination/registry/child-ref.ts";
-import { isNamedRow, kindOf } from "../../coordination/topology/topology.ts";
-import { pauseOn } from "../../platform/promises.ts";
+import { MeshError, UnknownActorError } from "../../base/api/actor/errors.ts";
+import type { TapEntry } from "../../base/api/services/tap-api.ts";
+import { STOPPED, VACANT_SLOT } from "../../base/coordination/registry/agent-state.ts";
+import { refOf } from "../../base/coordination/registry/child-ref.ts";
+import { isNamedRow, kindOf } from "../../base/coordination/topology/topology.ts";
+import { pauseOn } from "../../base/platform/promises.ts";
 import type { InspectionParts } from "./parts.ts";
 
 /** The pause between two reads, ms. */

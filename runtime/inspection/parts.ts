@@ -1,6 +1,6 @@
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 
 /** What main needs to ask the workers about their agents. */
 export interface InspectionParts {

@@ -5,8 +5,8 @@ import {
   isFieldName,
   MAX_FIELDS,
   MAX_TEXT_BYTES,
-} from "../../named/queries/fields.ts";
-import type { Scalar } from "../../named/stores/ordered-keys.ts";
+} from "../../features/named/queries/fields.ts";
+import type { Scalar } from "../../features/named/stores/ordered-keys.ts";
 
 /** What {@link fieldAt} returns if the state has no such member. */
 export const ABSENT: unique symbol = Symbol("absent");

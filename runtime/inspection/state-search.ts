@@ -7,19 +7,19 @@ import type { BehaviorCatalog } from "../../actors/lifecycle/resource-snapshots.
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { SearchReply, SearchRequest } from "../../actors/thread/control-requests.ts";
-import type { Behavior } from "../../api/actor/behavior.ts";
-import type { RoleMatch } from "../../api/mesh/role-queries.ts";
-import { STOPPED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
-import { rowsInUse } from "../../coordination/registry/registry.ts";
-import { sectorOf } from "../../coordination/topology/topology.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import type { RoleMatch } from "../../base/api/mesh/role-queries.ts";
+import { STOPPED, VACANT_SLOT } from "../../base/coordination/registry/agent-state.ts";
+import { rowsInUse } from "../../base/coordination/registry/registry.ts";
+import { sectorOf } from "../../base/coordination/topology/topology.ts";
 import {
   identityOf,
   type PlacedTree,
   roleAt,
   roleNamesOf,
-} from "../../coordination/topology/tree.ts";
-import { meets } from "../../named/queries/conditions.ts";
-import type { Fields } from "../../named/queries/fields.ts";
+} from "../../base/coordination/topology/tree.ts";
+import { meets } from "../../features/named/queries/conditions.ts";
+import type { Fields } from "../../features/named/queries/fields.ts";
 import { ABSENT, fieldAt, topFieldsOf } from "./state-fields.ts";
 
 /** A slice ends after this time, ms. No turn of its worker runs meanwhile. */

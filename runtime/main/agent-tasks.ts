@@ -6,12 +6,12 @@ import type {
 import type { Posts } from "../../actors/sending/posts.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import type { Behavior } from "../../api/actor/behavior.ts";
-import { describeError } from "../../api/actor/error-details.ts";
-import { InvalidOptionError, UndeliverableError } from "../../api/actor/errors.ts";
-import { isRefusal, reasonOf } from "../../api/actor/refusal.ts";
-import { isOver } from "../../coordination/registry/agent-state.ts";
-import { RouteMark } from "../../coordination/routing/routes.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import { describeError } from "../../base/api/actor/error-details.ts";
+import { InvalidOptionError, UndeliverableError } from "../../base/api/actor/errors.ts";
+import { isRefusal, reasonOf } from "../../base/api/actor/refusal.ts";
+import { isOver } from "../../base/coordination/registry/agent-state.ts";
+import { RouteMark } from "../../base/coordination/routing/routes.ts";
 import { answerPriority } from "../../mailbox/frame.ts";
 import { ANY_AGENT, type Selector } from "../../operations/orchestrator/selection.ts";
 import type { Ingress } from "./ingress.ts";

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
-import type { MeshFreezer } from "../../api/mesh/mesh-services.ts";
-import type { HumanInbox } from "../../api/services/conflict-api.ts";
-import type { ApprovalRequest } from "../../api/services/mode-api.ts";
+import type { MeshFreezer } from "../../base/api/mesh/mesh-services.ts";
+import type { HumanInbox } from "../../base/api/services/conflict-api.ts";
+import type { ApprovalRequest } from "../../base/api/services/mode-api.ts";
 import { frozenFile, writeCut } from "../../storage/freeze/cut-file.ts";
 
 /** Time that a person has to approve an operation before it is refused, ms. */

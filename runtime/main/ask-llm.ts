@@ -1,10 +1,10 @@
 import { randomUUID } from "node:crypto";
-import type { ActorContext, AskOptions } from "../../api/actor/context.ts";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { Target } from "../../api/actor/ref.ts";
-import { type Answer, ready } from "../../api/actor/result.ts";
-import type { LlmAnswer, LlmDelta, LlmMessage } from "../../api/mesh/llm-api.ts";
-import { answerChannel, CHANNEL_FIELD } from "../../platform/llm-channel.ts";
+import type { ActorContext, AskOptions } from "../../base/api/actor/context.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import type { Target } from "../../base/api/actor/ref.ts";
+import { type Answer, ready } from "../../base/api/actor/result.ts";
+import type { LlmAnswer, LlmDelta, LlmMessage } from "../../base/api/mesh/llm-api.ts";
+import { answerChannel, CHANNEL_FIELD } from "../../base/platform/llm-channel.ts";
 
 /** The options of an ask, and a listener for partial output. */
 export interface AskLlmOptions extends AskOptions {

@@ -1,9 +1,9 @@
 import { DEFAULT_ASK_MS } from "../../actors/messaging/ask-sender.ts";
 import { takesCalls } from "../../actors/sending/call-targets.ts";
-import type { Clock } from "../../api/actor/ports.ts";
-import { isRefusal } from "../../api/actor/refusal.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
-import type { NodeEndpoint } from "../../network/nodes/node-layer.ts";
+import type { Clock } from "../../base/api/actor/ports.ts";
+import { isRefusal } from "../../base/api/actor/refusal.ts";
+import { isNamedRow } from "../../base/coordination/topology/topology.ts";
+import type { NodeEndpoint } from "../../features/network/nodes/node-layer.ts";
 import { DELEGATE_MS } from "../../operations/tasks/delegations.ts";
 import type { Ingress } from "./ingress.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { MESSAGE_VERB } from "../../actors/thread/names.ts";
-import type { DeadLetter } from "../../api/mesh/dead-letter-api.ts";
+import type { DeadLetter } from "../../base/api/mesh/dead-letter-api.ts";
 import { type DeadLetterHostParts, deadLetterHost } from "./dead-letter-host.ts";
 
 test.each([

@@ -1,6 +1,6 @@
 import { hasOpenLaters } from "../../actors/cell/open-laters.ts";
-import { systemClock } from "../../platform/clock.ts";
-import { realPause } from "../../platform/scheduler.ts";
+import { systemClock } from "../../base/platform/clock.ts";
+import { realPause } from "../../base/platform/scheduler.ts";
 import type { MainServices } from "./main-services.ts";
 
 /** Limit on main's cycles after the workers have ended; far more than needed to empty their lanes. */

@@ -15,17 +15,17 @@ import type { DeadLetterStore } from "../../actors/inspection/dead-letters.ts";
 import type { FailedEvent } from "../../actors/inspection/event-letters.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { EmbargoedEffects } from "../../actors/thread/embargoed-effects.ts";
-import type { CutDeadLetter, CutEvent } from "../../api/mesh/cut.ts";
-import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
-import { indexOfAddress } from "../../coordination/topology/address.ts";
-import { sectorOf } from "../../coordination/topology/topology.ts";
+import type { CutDeadLetter, CutEvent } from "../../base/api/mesh/cut.ts";
+import type { EmittedEvent } from "../../base/api/mesh/mesh-events.ts";
+import { indexOfAddress } from "../../base/coordination/topology/address.ts";
+import { sectorOf } from "../../base/coordination/topology/topology.ts";
+import { toDateMs } from "../../base/platform/dates.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import { MAX_AHEAD_MS, NO_EMBARGO } from "../../mailbox/embargo.ts";
 import { NOBODY } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import type { OverflowFile } from "../../mailbox/overflow-space.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import { toDateMs } from "../../platform/dates.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 import type { StoredEvent } from "../../storage/journal/journal-recovery.ts";
 
 /** An event that waits for its T. It is decoded already, so that only its listeners run then. */

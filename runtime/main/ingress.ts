@@ -1,13 +1,13 @@
 import type { Spans } from "../../actors/sending/spans.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { ActorAccess } from "../../api/mesh/mesh-services.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { ActorAccess } from "../../base/api/mesh/mesh-services.ts";
 import type {
   CascadeResult,
   DelegationResult,
   GatherResult,
   Operation,
-} from "../../api/mesh/operation-api.ts";
+} from "../../base/api/mesh/operation-api.ts";
 import type { Admission, Admitted } from "../../operations/agenda/entrance.ts";
 import type { NamedRecords } from "../../operations/agenda/record-sender.ts";
 import type { TimedCall } from "../../operations/agenda/timed-call.ts";

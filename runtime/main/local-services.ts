@@ -1,9 +1,9 @@
 import { resolveName } from "../../actors/inspection/resolver.ts";
-import type { ActorAccess } from "../../api/mesh/mesh-services.ts";
-import { withNames } from "../../named/admin/named-access.ts";
-import type { NamedClient } from "../../named/client.ts";
-import type { LocalDevices } from "../../network/devices/hub/hub.ts";
-import type { LocalServices } from "../../network/nodes/node-layer.ts";
+import type { ActorAccess } from "../../base/api/mesh/mesh-services.ts";
+import { withNames } from "../../features/named/admin/named-access.ts";
+import type { NamedClient } from "../../features/named/client.ts";
+import type { LocalDevices } from "../../features/network/devices/hub/hub.ts";
+import type { LocalServices } from "../../features/network/nodes/node-layer.ts";
 import { readWhy } from "../../supervisors/healing/why.ts";
 import { withdrawConsents } from "./approvals.ts";
 import type { MainServices } from "./main-services.ts";

@@ -1,24 +1,24 @@
 import type { MeshPlan } from "../../actors/thread/memory.ts";
-import type { Behavior } from "../../api/actor/behavior.ts";
-import type { Clock, Log } from "../../api/actor/ports.ts";
-import type { Cut } from "../../api/mesh/cut.ts";
-import type { Peers } from "../../api/mesh/peers.ts";
-import type { ConflictLog } from "../../api/services/conflict-log.ts";
-import type { OperatorOptions } from "../../api/services/mode-api.ts";
-import type { DeviceConnections } from "../../coordination/planning/device-traffic.ts";
-import type { CapabilityTable } from "../../coordination/registry/capability.ts";
-import type { BreakerSettings } from "../../coordination/safeguards/breaker-tree.ts";
-import type { SharedStore } from "../../named/stores/store.ts";
-import type { NodeEndpoint, NodeEndpointPorts } from "../../network/nodes/node-layer.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import type { Clock, Log } from "../../base/api/actor/ports.ts";
+import type { Cut } from "../../base/api/mesh/cut.ts";
+import type { Peers } from "../../base/api/mesh/peers.ts";
+import type { ConflictLog } from "../../base/api/services/conflict-log.ts";
+import type { OperatorOptions } from "../../base/api/services/mode-api.ts";
+import type { DeviceConnections } from "../../base/coordination/planning/device-traffic.ts";
+import type { CapabilityTable } from "../../base/coordination/registry/capability.ts";
+import type { BreakerSettings } from "../../base/coordination/safeguards/breaker-tree.ts";
+import type { StorePlan } from "../../base/platform/databases/store-plan.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
+import type { Session } from "../../base/trust/lanes/trust-plan.ts";
+import type { SharedStore } from "../../features/named/stores/store.ts";
+import type { NodeEndpoint, NodeEndpointPorts } from "../../features/network/nodes/node-layer.ts";
 import type { NamedSelections } from "../../operations/orchestrator/selection.ts";
-import type { StorePlan } from "../../platform/databases/store-plan.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 import type { NamedSnapshotSource } from "../../storage/freeze/freezer.ts";
 import type { DeviceActs } from "../../storage/freeze/outside-acts.ts";
 import type { RunningJournal } from "../../storage/journal/journal.ts";
 import type { ThreatStore } from "../../supervisors/safeguards/threats-file.ts";
 import type { WorkerHost } from "../../supervisors/worker-host.ts";
-import type { Session } from "../../trust/lanes/trust-plan.ts";
 
 /** What main's services use of named agents. */
 export interface NamedPorts extends NamedSnapshotSource {

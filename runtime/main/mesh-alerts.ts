@@ -1,12 +1,12 @@
 /** Connects a node's alerts to its listeners and webhooks. */
 
 import { createHash } from "node:crypto";
-import type { Log } from "../../api/actor/ports.ts";
-import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
-import type { Alert } from "../../api/services/alert-api.ts";
-import type { WebhookClient } from "../../network/adapters/shared/webhook-client.ts";
-import { systemClock } from "../../platform/clock.ts";
-import { systemLater } from "../../platform/scheduler.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
+import type { MeshListeners } from "../../base/api/mesh/mesh-listeners.ts";
+import type { Alert } from "../../base/api/services/alert-api.ts";
+import { systemClock } from "../../base/platform/clock.ts";
+import { systemLater } from "../../base/platform/scheduler.ts";
+import type { WebhookClient } from "../../features/network/adapters/shared/webhook-client.ts";
 import { AlertBoard } from "../../supervisors/alerts/alert-board.ts";
 import { AlertChannel } from "../../supervisors/alerts/alert-channel.ts";
 import { alertBody } from "../../supervisors/alerts/alert-formats.ts";
@@ -34,7 +34,7 @@ function channelOf(webhook: Webhook, log: Log): AlertChannel {
   const target = { url, headers: { "content-type": type, ...webhook.headers }, sign: undefined };
   // Loaded at once, because an alert may be about the disk. A mesh without webhooks never loads it.
   const client: Promise<WebhookClient> = import(
-    "../../network/adapters/shared/webhook-client.ts"
+    "../../features/network/adapters/shared/webhook-client.ts"
   ).then(({ WebhookClient }) => new WebhookClient(target, systemClock).prepare());
   client.catch(() => {});
   return new AlertChannel(name, {

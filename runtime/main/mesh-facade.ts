@@ -4,25 +4,25 @@ import { resolveName } from "../../actors/inspection/resolver.ts";
 import { addressIn, isName } from "../../actors/thread/addresses.ts";
 import { firstArgumentOf, optionsOf } from "../../actors/thread/call-options.ts";
 import type { ThreadPorts } from "../../actors/thread/context.ts";
-import type { AskOptions, TellOptions } from "../../api/actor/context.ts";
-import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
-import { checkType, knownOptions } from "../../api/actor/known-options.ts";
-import type { Log } from "../../api/actor/ports.ts";
-import type { Receipt } from "../../api/actor/receipt.ts";
-import type { ActorRef, Target } from "../../api/actor/ref.ts";
-import type { Answer } from "../../api/actor/result.ts";
-import type { BackupResult } from "../../api/mesh/backup-api.ts";
-import type { BroadcastOptions, BroadcastResult } from "../../api/mesh/broadcast-api.ts";
-import type { Cut, LiveCut } from "../../api/mesh/cut.ts";
+import type { AskOptions, TellOptions } from "../../base/api/actor/context.ts";
+import { InvalidOptionError, MeshError, UnknownActorError } from "../../base/api/actor/errors.ts";
+import { checkType, knownOptions } from "../../base/api/actor/known-options.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
+import type { Receipt } from "../../base/api/actor/receipt.ts";
+import type { ActorRef, Target } from "../../base/api/actor/ref.ts";
+import type { Answer } from "../../base/api/actor/result.ts";
+import type { BackupResult } from "../../base/api/mesh/backup-api.ts";
+import type { BroadcastOptions, BroadcastResult } from "../../base/api/mesh/broadcast-api.ts";
+import type { Cut, LiveCut } from "../../base/api/mesh/cut.ts";
 import type {
   AgentFilter,
   AgentListFilter,
   Inspection,
   ListedAgent,
-} from "../../api/mesh/inspection-api.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
-import type { MeshServices } from "../../api/mesh/mesh-services.ts";
+} from "../../base/api/mesh/inspection-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { MeshEvents } from "../../base/api/mesh/mesh-events.ts";
+import type { MeshServices } from "../../base/api/mesh/mesh-services.ts";
 import type {
   AgentSelection,
   AskGroups,
@@ -39,27 +39,31 @@ import type {
   PipelineOptions,
   PipelineResult,
   PipelineStage,
-} from "../../api/mesh/operation-api.ts";
-import type { Added } from "../../api/mesh/tree.ts";
-import type { BrowsedPage, BrowseQuery } from "../../api/named/browse.ts";
-import type { CallOptions, OneWayOptions } from "../../api/named/handle.ts";
-import type { FreezeOptions, FreezeResult, ThawResult } from "../../api/services/freeze-api.ts";
-import type { HealOptions, HealResult } from "../../api/services/heal-api.ts";
-import type { Incident } from "../../api/services/incident-api.ts";
-import type { ReloadOptions, ReloadResult } from "../../api/services/reload-api.ts";
-import type { RestartOptions, RestartResult } from "../../api/services/restart-api.ts";
-import type { Why } from "../../api/services/why-api.ts";
-import type { Kpis } from "../../coordination/kpis/kpis.ts";
-import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
-import { refOf, withoutTag } from "../../coordination/registry/child-ref.ts";
+} from "../../base/api/mesh/operation-api.ts";
+import type { Added } from "../../base/api/mesh/tree.ts";
+import type { BrowsedPage, BrowseQuery } from "../../base/api/named/browse.ts";
+import type { CallOptions, OneWayOptions } from "../../base/api/named/handle.ts";
+import type {
+  FreezeOptions,
+  FreezeResult,
+  ThawResult,
+} from "../../base/api/services/freeze-api.ts";
+import type { HealOptions, HealResult } from "../../base/api/services/heal-api.ts";
+import type { Incident } from "../../base/api/services/incident-api.ts";
+import type { ReloadOptions, ReloadResult } from "../../base/api/services/reload-api.ts";
+import type { RestartOptions, RestartResult } from "../../base/api/services/restart-api.ts";
+import type { Why } from "../../base/api/services/why-api.ts";
+import type { Kpis } from "../../base/coordination/kpis/kpis.ts";
+import type { AgentImpedance } from "../../base/coordination/registry/agent-impedance.ts";
+import { refOf, withoutTag } from "../../base/coordination/registry/child-ref.ts";
 import type {
   ClusterSummary,
   GlobalStats,
   SectorSummary,
-} from "../../coordination/registry/summary.ts";
-import { indexOfAddress } from "../../coordination/topology/address.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
-import type { NamedClient } from "../../named/client.ts";
+} from "../../base/coordination/registry/summary.ts";
+import { indexOfAddress } from "../../base/coordination/topology/address.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
+import type { NamedClient } from "../../features/named/client.ts";
 import type { Membership } from "../../supervisors/members/membership.ts";
 import { withNameCircuits } from "../../supervisors/safeguards/name-circuits.ts";
 import { findInRole } from "../inspection/find-in-role.ts";

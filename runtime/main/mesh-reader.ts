@@ -2,17 +2,21 @@ import type { StatusReader } from "../../actors/inspection/status.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import { childRows } from "../../actors/thread/census.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
-import { UnknownActorError } from "../../api/actor/errors.ts";
-import type { AgentFilter, AgentListFilter, ListedAgent } from "../../api/mesh/inspection-api.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
-import { VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
-import type { CapabilityTable } from "../../coordination/registry/capability.ts";
-import type { ClusterSummary, SectorSummary } from "../../coordination/registry/summary.ts";
-import { findBestAgents } from "../../coordination/routing/routing.ts";
-import { indexOfAddress, sectorAddress } from "../../coordination/topology/address.ts";
-import { isNamedRow, sectorOf } from "../../coordination/topology/topology.ts";
-import type { AgentRows } from "../../network/nodes/services/local-services.ts";
+import { UnknownActorError } from "../../base/api/actor/errors.ts";
+import type {
+  AgentFilter,
+  AgentListFilter,
+  ListedAgent,
+} from "../../base/api/mesh/inspection-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { AgentImpedance } from "../../base/coordination/registry/agent-impedance.ts";
+import { VACANT_SLOT } from "../../base/coordination/registry/agent-state.ts";
+import type { CapabilityTable } from "../../base/coordination/registry/capability.ts";
+import type { ClusterSummary, SectorSummary } from "../../base/coordination/registry/summary.ts";
+import { findBestAgents } from "../../base/coordination/routing/routing.ts";
+import { indexOfAddress, sectorAddress } from "../../base/coordination/topology/address.ts";
+import { isNamedRow, sectorOf } from "../../base/coordination/topology/topology.ts";
+import type { AgentRows } from "../../features/network/nodes/services/local-services.ts";
 import { knownBitOf } from "../../operations/orchestrator/mesh-routes.ts";
 import { type Selector, selectAgents } from "../../operations/orchestrator/selection.ts";
 

@@ -6,11 +6,11 @@ import {
   type OptionTable,
   type TableOf,
   unknownName,
-} from "../../api/actor/known-options.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
-import type { ConflictEvents, InboxEvents } from "../../api/services/conflict-api.ts";
-import { nearest } from "../../coordination/nearest.ts";
+} from "../../base/api/actor/known-options.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { MeshEvents } from "../../base/api/mesh/mesh-events.ts";
+import type { ConflictEvents, InboxEvents } from "../../base/api/services/conflict-api.ts";
+import { nearest } from "../../base/coordination/nearest.ts";
 
 /** The table for the argument at `Index` of a method. */
 type TableAt<Method, Index extends number> = Method extends (...args: infer Args) => unknown

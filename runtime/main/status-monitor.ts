@@ -9,15 +9,15 @@ import {
   countOutOfService,
 } from "../../actors/thread/census.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import type { Peers } from "../../api/mesh/peers.ts";
-import type { MeshStatus } from "../../api/mesh/status-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import type { GlobalStats } from "../../coordination/registry/summary.ts";
-import type { NodeEndpoint } from "../../network/nodes/node-layer.ts";
+import type { Peers } from "../../base/api/mesh/peers.ts";
+import type { MeshStatus } from "../../base/api/mesh/status-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import type { GlobalStats } from "../../base/coordination/registry/summary.ts";
+import { wallSteps } from "../../base/platform/clock.ts";
+import { toDateMs } from "../../base/platform/dates.ts";
+import type { NodeEndpoint } from "../../features/network/nodes/node-layer.ts";
 import type { KpiRecorder } from "../../operations/orchestrator/kpi-recorder.ts";
 import type { TaskQueue } from "../../operations/tasks/task-queue.ts";
-import { wallSteps } from "../../platform/clock.ts";
-import { toDateMs } from "../../platform/dates.ts";
 import type { Freezer } from "../../storage/freeze/freezer.ts";
 import type { ConflictFacade } from "../../supervisors/conflicts/conflict-facade.ts";
 import type { ConflictShares } from "../../supervisors/conflicts/hourly-conflicts.ts";

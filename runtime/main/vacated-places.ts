@@ -1,17 +1,17 @@
 import type { Incidents } from "../../actors/inspection/incidents.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { MeshStoppedError } from "../../api/actor/errors.ts";
-import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
-import { emptiedLeadOf } from "../../coordination/registry/place-departures.ts";
-import { addressOf, ownerOfName } from "../../coordination/topology/address.ts";
+import { MeshStoppedError } from "../../base/api/actor/errors.ts";
+import type { MeshListeners } from "../../base/api/mesh/mesh-listeners.ts";
+import { emptiedLeadOf } from "../../base/coordination/registry/place-departures.ts";
+import { addressOf, ownerOfName } from "../../base/coordination/topology/address.ts";
+import { logFailure } from "../../base/platform/log-failure.ts";
+import { pauseOn } from "../../base/platform/promises.ts";
+import { PlaceKeys } from "../../base/trust/authority/place-keys.ts";
+import { TrustMemory } from "../../base/trust/lanes/trust-plan.ts";
 import type { MeshRoutes } from "../../operations/orchestrator/mesh-routes.ts";
 import type { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
-import { logFailure } from "../../platform/log-failure.ts";
-import { pauseOn } from "../../platform/promises.ts";
 import type { Freezer } from "../../storage/freeze/freezer.ts";
 import type { ConflictFacade } from "../../supervisors/conflicts/conflict-facade.ts";
-import { PlaceKeys } from "../../trust/authority/place-keys.ts";
-import { TrustMemory } from "../../trust/lanes/trust-plan.ts";
 import type { MainOperations } from "./main-operations.ts";
 import type { MainServicesPorts } from "./main-ports.ts";
 

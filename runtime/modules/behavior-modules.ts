@@ -4,16 +4,16 @@ import {
   behaviorKey,
   type Origin,
 } from "../../actors/lifecycle/resource-snapshots.ts";
-import type { Behavior } from "../../api/actor/behavior.ts";
-import { checkBehavior } from "../../api/actor/behavior-check.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { AgentHost, AgentModule } from "../../api/mesh/agent-api.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
-import { systemClock } from "../../platform/clock.ts";
-import { createLog } from "../../platform/logging/log.ts";
-import { loadErrorText } from "../../platform/modules/load-error.ts";
-import { importUserModule, prepareLoader } from "../../platform/modules/user-module.ts";
-import { codeUrl } from "../../platform/package-files.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import { checkBehavior } from "../../base/api/actor/behavior-check.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { AgentHost, AgentModule } from "../../base/api/mesh/agent-api.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
+import { systemClock } from "../../base/platform/clock.ts";
+import { createLog } from "../../base/platform/logging/log.ts";
+import { loadErrorText } from "../../base/platform/modules/load-error.ts";
+import { importUserModule, prepareLoader } from "../../base/platform/modules/user-module.ts";
+import { codeUrl } from "../../base/platform/package-files.ts";
 import { type ExportedRoles, isReadyMade } from "../config/agent-modules.ts";
 import type { TrialModule } from "./reload-preflight.ts";
 

@@ -3,9 +3,9 @@ import { readdir, rmdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import type { Log } from "../../api/actor/ports.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { mirrorFile, removeMirror } from "../../platform/files/mirrored-file.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { mirrorFile, removeMirror } from "../../base/platform/files/mirrored-file.ts";
 import { withOwnPlace } from "./own-place.ts";
 
 /** Maximum number of modules whose original source is kept for rollback. The others fall back to their file. */

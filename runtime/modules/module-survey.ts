@@ -7,12 +7,16 @@
 import { realpathSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { RoleBehaviors } from "../../actors/cell/role-behaviors.ts";
-import type { Behavior } from "../../api/actor/behavior.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
-import type { Topology, TopologyOptions } from "../../coordination/topology/topology.ts";
-import { MAIN_BEHAVIOR, type NamedModuleOptions, namedBytes } from "../../named/module-options.ts";
-import { withDeadline } from "../../platform/promises.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import type { Topology, TopologyOptions } from "../../base/coordination/topology/topology.ts";
+import { withDeadline } from "../../base/platform/promises.ts";
+import {
+  MAIN_BEHAVIOR,
+  type NamedModuleOptions,
+  namedBytes,
+} from "../../features/named/module-options.ts";
 import { isReadyMade, namedUrl } from "../config/agent-modules.ts";
 import type { Settings } from "../config/options.ts";
 import { type MainModule, readBehavior } from "./behavior-modules.ts";
@@ -61,7 +65,7 @@ async function namedModule(
   topology: Topology,
   threads: number,
 ): Promise<MainModule> {
-  const model = options.llm && (await import("../../named/llm/thread-model.ts"));
+  const model = options.llm && (await import("../../features/named/llm/thread-model.ts"));
   const shared = new SharedArrayBuffer(namedBytes(options, topology, threads, model));
   return { module: {}, behavior: MAIN_BEHAVIOR, shared };
 }

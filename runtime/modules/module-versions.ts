@@ -1,4 +1,4 @@
-import type { Log } from "../../api/actor/ports.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
 import { isUsersFile } from "../config/agent-modules.ts";
 import { ModuleCopies } from "./module-copies.ts";
 import { RollbackStates } from "./rollback-states.ts";

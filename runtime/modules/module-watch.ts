@@ -1,7 +1,7 @@
 import { type FSWatcher, watch } from "node:fs";
 import { basename, dirname } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Log } from "../../api/actor/ports.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
 
 /** Debounce time, ms. Editors write a file in several steps. */
 const QUIET_MS = 150;

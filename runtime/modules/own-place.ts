@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
 import { pathToFileURL } from "node:url";
 import { compileFunction } from "node:vm";
-import { attempt } from "../../coordination/primitives/values.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
 
 /** What has to stay at the start of a source: its `#!` line, and a "use strict" with the comments before it. */
 const PROLOGUE =

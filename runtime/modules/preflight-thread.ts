@@ -1,14 +1,14 @@
 /** The thread on which a module is loaded first, so that its side effects reach no other thread. */
 import { parentPort, workerData } from "node:worker_threads";
 import { RoleBehaviors } from "../../actors/cell/role-behaviors.ts";
-import type { Behavior } from "../../api/actor/behavior.ts";
-import { memberNames } from "../../api/actor/behavior-check.ts";
-import { describeError } from "../../api/actor/error-details.ts";
-import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { createTopology } from "../../coordination/topology/topology.ts";
-import { openTelemetry } from "../../platform/logging/telemetry.ts";
-import { turnOfEventLoop } from "../../platform/scheduler.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import { memberNames } from "../../base/api/actor/behavior-check.ts";
+import { describeError } from "../../base/api/actor/error-details.ts";
+import { InvalidOptionError, MeshError } from "../../base/api/actor/errors.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
+import { openTelemetry } from "../../base/platform/logging/telemetry.ts";
+import { turnOfEventLoop } from "../../base/platform/scheduler.ts";
 import { readBehavior } from "./behavior-modules.ts";
 import type { ModuleOutline, Trial, TrialAnswer } from "./reload-preflight.ts";
 

@@ -5,7 +5,7 @@
 
 import type { MessagePort } from "node:worker_threads";
 import type { SavedState } from "../../actors/thread/control-requests.ts";
-import { Deferred } from "../../platform/promises.ts";
+import { Deferred } from "../../base/platform/promises.ts";
 
 /** A version command; `module` is the module's index. */
 export type VersionOrder =

@@ -1,11 +1,11 @@
 import { Worker } from "node:worker_threads";
 import type { MeshPlan } from "../../actors/thread/memory.ts";
-import { type ErrorDetails, reviveError } from "../../api/actor/error-details.ts";
-import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
-import { loadErrorText } from "../../platform/modules/load-error.ts";
-import { codeUrl } from "../../platform/package-files.ts";
-import { untilAborted } from "../../platform/until-aborted.ts";
-import { agentThreadFlags } from "../../platform/worker-flags.ts";
+import { type ErrorDetails, reviveError } from "../../base/api/actor/error-details.ts";
+import { InvalidOptionError, MeshError } from "../../base/api/actor/errors.ts";
+import { loadErrorText } from "../../base/platform/modules/load-error.ts";
+import { codeUrl } from "../../base/platform/package-files.ts";
+import { untilAborted } from "../../base/platform/until-aborted.ts";
+import { agentThreadFlags } from "../../base/platform/worker-flags.ts";
 import type { ExportedRoles } from "../config/agent-modules.ts";
 
 /** An agent module, or a version of one, with its options. */

@@ -2,9 +2,9 @@
 
 import type { SavedState } from "../../actors/thread/control-requests.ts";
 import type { MeshPlan } from "../../actors/thread/memory.ts";
-import { VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
-import { createRegistry } from "../../coordination/registry/registry.ts";
-import { createTopology, isNamedRow } from "../../coordination/topology/topology.ts";
+import { VACANT_SLOT } from "../../base/coordination/registry/agent-state.ts";
+import { createRegistry } from "../../base/coordination/registry/registry.ts";
+import { createTopology, isNamedRow } from "../../base/coordination/topology/topology.ts";
 
 /** Returns a test of whether a row still has the agent that it has now. */
 export function presentOwners({ topology: size, memory }: MeshPlan): (row: number) => boolean {

@@ -1,8 +1,8 @@
-import type { Behavior } from "../../api/actor/behavior.ts";
-import type { AgentModule } from "../../api/mesh/agent-api.ts";
-import type { ModelPorts } from "../../named/llm/thread-model.ts";
-import type { NamedModuleOptions } from "../../named/module-options.ts";
-import { Deferred } from "../../platform/promises.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import type { AgentModule } from "../../base/api/mesh/agent-api.ts";
+import { Deferred } from "../../base/platform/promises.ts";
+import type { ModelPorts } from "../../features/named/llm/thread-model.ts";
+import type { NamedModuleOptions } from "../../features/named/module-options.ts";
 import { isReadyMade } from "../config/agent-modules.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
 import { CONFIGURE_MS, catalogOf, loadBehavior, type ModuleHost } from "./behavior-modules.ts";

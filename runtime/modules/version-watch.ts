@@ -1,11 +1,11 @@
 import { fileURLToPath } from "node:url";
 import type { MeshPlan } from "../../actors/thread/memory.ts";
-import { formatError } from "../../api/actor/error-details.ts";
-import type { Incident } from "../../api/services/incident-api.ts";
-import { indexOfAddress } from "../../coordination/topology/address.ts";
-import { sectorsOfWorker } from "../../coordination/topology/placement.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
-import { Deferred } from "../../platform/promises.ts";
+import { formatError } from "../../base/api/actor/error-details.ts";
+import type { Incident } from "../../base/api/services/incident-api.ts";
+import { indexOfAddress } from "../../base/coordination/topology/address.ts";
+import { sectorsOfWorker } from "../../base/coordination/topology/placement.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
+import { Deferred } from "../../base/platform/promises.ts";
 
 /** Subscriptions to a mesh's failures; each returns an unsubscribe function. */
 export interface Failures {

@@ -1,18 +1,21 @@
-import type { Log } from "../../api/actor/ports.ts";
-import type { Devices } from "../../api/named/device-access.ts";
-import { type DeviceHub, hasMembers } from "../../api/named/devices.ts";
-import { keyOfName, kindOfName } from "../../api/named/name.ts";
-import type { Enrolment } from "../../named/groups/kind-selections.ts";
-import { JoinEndpoint } from "../../network/devices/endpoint.ts";
-import { cachedEnrolments, type EnrolmentsPorts } from "../../network/devices/enrolments.ts";
-import type { LocalDevices } from "../../network/devices/hub/hub.ts";
-import { KeyRecords, type KeyStore } from "../../network/devices/key-records.ts";
-import { KeyRegistry } from "../../network/devices/key-registry.ts";
-import { MqttBridge } from "../../network/devices/mqtt/bridge.ts";
-import { ServiceBridge } from "../../network/services/bridge.ts";
-import { type FleetSurroundings, ServiceFleet } from "../../network/services/fleet.ts";
-import type { MemberSource } from "../../network/services/member-source.ts";
-import { connectionLimit } from "../../platform/files/open-files.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
+import type { Devices } from "../../base/api/named/device-access.ts";
+import { type DeviceHub, hasMembers } from "../../base/api/named/devices.ts";
+import { keyOfName, kindOfName } from "../../base/api/named/name.ts";
+import { connectionLimit } from "../../base/platform/files/open-files.ts";
+import type { Enrolment } from "../../features/named/groups/kind-selections.ts";
+import { JoinEndpoint } from "../../features/network/devices/endpoint.ts";
+import {
+  cachedEnrolments,
+  type EnrolmentsPorts,
+} from "../../features/network/devices/enrolments.ts";
+import type { LocalDevices } from "../../features/network/devices/hub/hub.ts";
+import { KeyRecords, type KeyStore } from "../../features/network/devices/key-records.ts";
+import { KeyRegistry } from "../../features/network/devices/key-registry.ts";
+import { MqttBridge } from "../../features/network/devices/mqtt/bridge.ts";
+import { ServiceBridge } from "../../features/network/services/bridge.ts";
+import { type FleetSurroundings, ServiceFleet } from "../../features/network/services/fleet.ts";
+import type { MemberSource } from "../../features/network/services/member-source.ts";
 
 /** Maximum device connections of a node. Further ones are closed as `busy`. */
 const MAX_CONNECTIONS = 100_000;

@@ -1,15 +1,15 @@
 /** Main's side of named agents. Loaded only by a mesh with `kinds` or `remoteKinds`. */
 
-import type { Log } from "../../api/actor/ports.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import { NamedClient } from "../../named/client.ts";
-import { attendOnDemand } from "../../named/llm/on-demand-service.ts";
-import { mainServer } from "../../named/main-requests.ts";
-import type { NamedModuleOptions } from "../../named/module-options.ts";
-import { countNamed } from "../../named/stores/cut-counts.ts";
-import type { PostgresStore } from "../../named/stores/postgres-store.ts";
-import type { AgentStore } from "../../named/stores/store.ts";
-import { isConfirmed } from "../../network/nodes/gateway/confirmed-calls.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import { NamedClient } from "../../features/named/client.ts";
+import { attendOnDemand } from "../../features/named/llm/on-demand-service.ts";
+import { mainServer } from "../../features/named/main-requests.ts";
+import type { NamedModuleOptions } from "../../features/named/module-options.ts";
+import { countNamed } from "../../features/named/stores/cut-counts.ts";
+import type { PostgresStore } from "../../features/named/stores/postgres-store.ts";
+import type { AgentStore } from "../../features/named/stores/store.ts";
+import { isConfirmed } from "../../features/network/nodes/gateway/confirmed-calls.ts";
 import type { MeshJournal } from "../../storage/journal/journal.ts";
 import type { Settings } from "../config/options.ts";
 import { openStore } from "../data/agent-store.ts";
@@ -41,7 +41,7 @@ export async function openNamed(
   const own = modules[modules.length - 1];
   const { dataDir } = settings;
   const { kinds, remoteKinds, llm } = settings.moduleOptions.at(-1) as NamedModuleOptions;
-  const model = llm && (await import("../../named/llm/thread-model.ts"));
+  const model = llm && (await import("../../features/named/llm/thread-model.ts"));
   const joining = remoteKinds.length > 0 ? await import("./named-devices.ts") : undefined;
   let nodes: MainServices["nodes"];
   const store = await openStore(settings, options, journal, () => nodes?.isCopied() ?? true);

@@ -1,22 +1,22 @@
 /** Main's side of devices. Loaded only by a mesh with `remoteKinds`. */
 
-import type { Log } from "../../api/actor/ports.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import type { Devices } from "../../api/named/device-access.ts";
-import { type DeviceHub, hasMembers } from "../../api/named/devices.ts";
-import { keyOfName } from "../../api/named/name.ts";
-import type { GrowingCapabilityTable } from "../../coordination/registry/capability.ts";
-import type { NamedClient } from "../../named/client.ts";
-import type { RemoteKindSettings } from "../../named/remote/protocol.ts";
-import type { AgentStore } from "../../named/stores/store.ts";
-import { AbortReports } from "../../network/devices/hub/abort-reports.ts";
-import { LocalDevices } from "../../network/devices/hub/hub.ts";
-import type { NodeLayerPorts } from "../../network/nodes/node-layer.ts";
-import { systemClock } from "../../platform/clock.ts";
-import { trackImport } from "../../platform/lazy-imports.ts";
-import { type Scheduler, systemLater } from "../../platform/scheduler.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { MeshEvents } from "../../base/api/mesh/mesh-events.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import type { Devices } from "../../base/api/named/device-access.ts";
+import { type DeviceHub, hasMembers } from "../../base/api/named/devices.ts";
+import { keyOfName } from "../../base/api/named/name.ts";
+import type { GrowingCapabilityTable } from "../../base/coordination/registry/capability.ts";
+import { systemClock } from "../../base/platform/clock.ts";
+import { trackImport } from "../../base/platform/lazy-imports.ts";
+import { type Scheduler, systemLater } from "../../base/platform/scheduler.ts";
+import type { NamedClient } from "../../features/named/client.ts";
+import type { RemoteKindSettings } from "../../features/named/remote/protocol.ts";
+import type { AgentStore } from "../../features/named/stores/store.ts";
+import { AbortReports } from "../../features/network/devices/hub/abort-reports.ts";
+import { LocalDevices } from "../../features/network/devices/hub/hub.ts";
+import type { NodeLayerPorts } from "../../features/network/nodes/node-layer.ts";
 import type { AlertSink } from "../../supervisors/alerts/alert-board.ts";
 import { readRemoteKinds } from "../config/remote-kinds.ts";
 import { needsStoredToken, withJoinTokens } from "../data/join-tokens.ts";
@@ -61,7 +61,7 @@ export async function prepareDevices(
   const kinds = withJoinTokens(plans, dataDir);
   const relay =
     options.nodes &&
-    (await trackImport(import("../../network/devices/relay/distributed-devices.ts")));
+    (await trackImport(import("../../features/network/devices/relay/distributed-devices.ts")));
   const time = { clock: systemClock, later: systemLater };
   const directory = new DeviceDirectory({ store, isShared: options.nodes !== undefined, ...time });
   let local: LocalDevices;
@@ -114,7 +114,9 @@ export async function prepareDevices(
         log.warn({ kind: name }, text);
       }
       if (options.nodes?.join === undefined) return undefined;
-      const { listenOnNats } = await trackImport(import("../../network/devices/open-nats.ts"));
+      const { listenOnNats } = await trackImport(
+        import("../../features/network/devices/open-nats.ts"),
+      );
       return listenOnNats(options.nodes, opened.endpoint, log);
     },
     openBridges(alerts, listAgents) {

@@ -1,14 +1,14 @@
 /** Main's side of the kinds with `http` or `docker`: what their probes need to know of the mesh, and `mesh.devices.services`. */
 
-import { MeshStoppedError } from "../../api/actor/errors.ts";
-import { knownOptions } from "../../api/actor/known-options.ts";
-import type { RemoteKind } from "../../api/named/devices.ts";
-import type { MemberChanges, Services } from "../../api/named/services.ts";
-import { AVOIDED_MARKS, FROZEN_MARKS } from "../../coordination/routing/routes.ts";
-import type { Members, RemoteKindSettings } from "../../named/remote/protocol.ts";
-import type { LocalDevices } from "../../network/devices/hub/hub.ts";
-import type { ServiceFleet } from "../../network/services/fleet.ts";
-import { SerialTasks } from "../../platform/promises.ts";
+import { MeshStoppedError } from "../../base/api/actor/errors.ts";
+import { knownOptions } from "../../base/api/actor/known-options.ts";
+import type { RemoteKind } from "../../base/api/named/devices.ts";
+import type { MemberChanges, Services } from "../../base/api/named/services.ts";
+import { AVOIDED_MARKS, FROZEN_MARKS } from "../../base/coordination/routing/routes.ts";
+import { SerialTasks } from "../../base/platform/promises.ts";
+import type { Members, RemoteKindSettings } from "../../features/named/remote/protocol.ts";
+import type { LocalDevices } from "../../features/network/devices/hub/hub.ts";
+import type { ServiceFleet } from "../../features/network/services/fleet.ts";
 import { readRemoteKinds, workerSettingsOf } from "../config/remote-kinds.ts";
 import type { MainServices } from "../main/main-services.ts";
 import type { DeviceDirectory } from "./device-directory.ts";

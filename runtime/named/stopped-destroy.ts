@@ -1,13 +1,13 @@
 /** `destroy` in a stopped data directory, whose journal may still have calls for the destroyed agents. */
 
 import { isOwner, type LetterOwners } from "../../actors/inspection/dead-letters.ts";
-import type { DestroyOptions } from "../../api/named/transfer.ts";
-import { copiesMatching, ResetFiles } from "../../named/admin/reset-files.ts";
-import { removeArgumentsOf } from "../../named/transfer/call-arguments.ts";
-import type { TransferPorts } from "../../named/transfer/ports.ts";
-import { PAGE_AGENTS } from "../../named/transfer/selection.ts";
-import { agentTransfer } from "../../named/transfer/transfer.ts";
-import { systemClock } from "../../platform/clock.ts";
+import type { DestroyOptions } from "../../base/api/named/transfer.ts";
+import { systemClock } from "../../base/platform/clock.ts";
+import { copiesMatching, ResetFiles } from "../../features/named/admin/reset-files.ts";
+import { removeArgumentsOf } from "../../features/named/transfer/call-arguments.ts";
+import type { TransferPorts } from "../../features/named/transfer/ports.ts";
+import { PAGE_AGENTS } from "../../features/named/transfer/selection.ts";
+import { agentTransfer } from "../../features/named/transfer/transfer.ts";
 import type { StoppedJournal } from "../../storage/journal/stopped-journal.ts";
 import { quarantineEraser } from "../../supervisors/conflicts/quarantine-eraser.ts";
 import { openLog } from "../../supervisors/conflicts/store/log-client.ts";

@@ -2,17 +2,17 @@
 
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { AgentTransfer } from "../../api/named/transfer.ts";
-import { Catalog } from "../../named/catalog.ts";
-import { StateCodec } from "../../named/state/state-codec.ts";
-import type { TransferPorts } from "../../named/transfer/ports.ts";
-import { stoppedPorts } from "../../named/transfer/stopped-ports.ts";
-import { agentTransfer } from "../../named/transfer/transfer.ts";
-import { JOURNAL_LOCK } from "../../platform/files/data-paths.ts";
-import { whileLocked } from "../../platform/locks/directory-lock.ts";
-import { createLog } from "../../platform/logging/log.ts";
-import { importUserModule } from "../../platform/modules/user-module.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { AgentTransfer } from "../../base/api/named/transfer.ts";
+import { JOURNAL_LOCK } from "../../base/platform/files/data-paths.ts";
+import { whileLocked } from "../../base/platform/locks/directory-lock.ts";
+import { createLog } from "../../base/platform/logging/log.ts";
+import { importUserModule } from "../../base/platform/modules/user-module.ts";
+import { Catalog } from "../../features/named/catalog.ts";
+import { StateCodec } from "../../features/named/state/state-codec.ts";
+import type { TransferPorts } from "../../features/named/transfer/ports.ts";
+import { stoppedPorts } from "../../features/named/transfer/stopped-ports.ts";
+import { agentTransfer } from "../../features/named/transfer/transfer.ts";
 import { StoppedJournal } from "../../storage/journal/stopped-journal.ts";
 import { assertRestoreFinished, pendingSnapshot } from "../../storage/pending-restore.ts";
 import { openRestoredSnapshot, type StoppedData } from "../backups/restored-snapshot.ts";

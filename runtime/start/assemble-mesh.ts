@@ -1,15 +1,15 @@
 /** The second step of a start, loaded while the workers load their own code. */
 
-import type { Behavior } from "../../api/actor/behavior.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import { createCapabilityTable } from "../../coordination/registry/capability.ts";
-import { placeRefs } from "../../coordination/topology/tree-refs.ts";
-import { systemClock } from "../../platform/clock.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import { createCapabilityTable } from "../../base/coordination/registry/capability.ts";
+import { placeRefs } from "../../base/coordination/topology/tree-refs.ts";
+import { systemClock } from "../../base/platform/clock.ts";
+import { hasKeys } from "../../base/trust/keys/key-files.ts";
 import { topologyFrom } from "../../storage/freeze/cut-topology.ts";
 import { type MeshJournal, openJournal, TreeChangedError } from "../../storage/journal/journal.ts";
 import { beginLoadingRestore } from "../../storage/pending-restore.ts";
 import type { MovedCut } from "../../storage/tree-move/moved-cut.ts";
-import { hasKeys } from "../../trust/keys/key-files.ts";
 import { withRefs } from "../config/named-topology.ts";
 import { type Settings, withRowsFor } from "../config/options.ts";
 import { hasKinds, listedCapabilities, readRemoteKinds } from "../config/remote-kinds.ts";
@@ -39,9 +39,13 @@ export async function assemble(
   ]);
   // On demand, so that a single-node mesh does not load the multi-node code.
   const multiNode =
-    options.nodes === undefined ? undefined : await import("../../network/nodes/node-layer.ts");
+    options.nodes === undefined
+      ? undefined
+      : await import("../../features/network/nodes/node-layer.ts");
   const signing =
-    settings.trust === "off" ? undefined : await import("../../trust/authority/trust-service.ts");
+    settings.trust === "off"
+      ? undefined
+      : await import("../../base/trust/authority/trust-service.ts");
   if (settings.dataDir !== undefined) beginLoadingRestore(settings.dataDir, options);
   const { journal, summary } = await openInTree(settings, options, behaviors);
   const from = journal?.cut ?? options.from;
@@ -122,7 +126,7 @@ async function withDatabaseMark(settings: Settings, options: MeshOptions): Promi
   const { store, dataDir } = settings;
   if (!options.nodes || !hasKinds(options) || store === undefined || dataDir === undefined)
     return settings;
-  const { DatabaseMark } = await import("../../network/nodes/postgres/database-mark.ts");
+  const { DatabaseMark } = await import("../../features/network/nodes/postgres/database-mark.ts");
   const mark = new DatabaseMark(store, options.nodes.mesh ?? "mesh", dataDir);
   return { ...settings, store: { ...store, mark } };
 }
@@ -130,9 +134,9 @@ async function withDatabaseMark(settings: Settings, options: MeshOptions): Promi
 /** If the directory has keys, renews those that have expired, and returns what opens them. */
 async function loadKeys(dataDir: string | undefined): Promise<Signing["openKeys"]> {
   if (dataDir === undefined || !hasKeys(dataDir)) return undefined;
-  const { renewEndedKeys } = await import("../../trust/keys/expired-keys.ts");
+  const { renewEndedKeys } = await import("../../base/trust/keys/expired-keys.ts");
   await renewEndedKeys(dataDir, process.env, systemClock.dateMs());
-  return (await import("../../trust/keys/key-store.ts")).KeyStore.open;
+  return (await import("../../base/trust/keys/key-store.ts")).KeyStore.open;
 }
 
 /** Loads main's services while another thread works on `task`. A failure to load shows when they are needed. */

@@ -1,27 +1,30 @@
 /** The start of a node with a PostgreSQL store, which knows the mesh's generated secrets and its `maxActive`. */
 
 import { join } from "node:path";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import type { NodeOptions } from "../../api/mesh/node-api.ts";
-import { isSameSize } from "../../coordination/topology/spawn-capacity.ts";
-import { type TopologySize, topologySize } from "../../coordination/topology/topology.ts";
-import { readNodeOptions } from "../../network/nodes/join-nodes.ts";
-import { MeshDatabase } from "../../network/nodes/postgres/mesh-database.ts";
-import { ID_FILE, migrateIfAllowed } from "../../network/nodes/postgres/mesh-registration.ts";
-import { generatedSecret } from "../../network/nodes/postgres/mesh-secret.ts";
-import { SQL } from "../../network/nodes/postgres/schema.ts";
-import { hasSameAgents } from "../../network/nodes/replication/other-shape.ts";
-import { lockNode, type NodeLock } from "../../platform/databases/node-lock.ts";
-import type { StorePlan } from "../../platform/databases/store-plan.ts";
-import { whenFree } from "../../platform/deploys.ts";
-import { readIfPresent } from "../../platform/files/atomic-write.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import type { NodeOptions } from "../../base/api/mesh/node-api.ts";
+import { isSameSize } from "../../base/coordination/topology/spawn-capacity.ts";
+import { type TopologySize, topologySize } from "../../base/coordination/topology/topology.ts";
+import { lockNode, type NodeLock } from "../../base/platform/databases/node-lock.ts";
+import type { StorePlan } from "../../base/platform/databases/store-plan.ts";
+import { whenFree } from "../../base/platform/deploys.ts";
+import { readIfPresent } from "../../base/platform/files/atomic-write.ts";
+import { hasKeys } from "../../base/trust/keys/key-files.ts";
+import { readNodeOptions } from "../../features/network/nodes/join-nodes.ts";
+import { MeshDatabase } from "../../features/network/nodes/postgres/mesh-database.ts";
+import {
+  ID_FILE,
+  migrateIfAllowed,
+} from "../../features/network/nodes/postgres/mesh-registration.ts";
+import { generatedSecret } from "../../features/network/nodes/postgres/mesh-secret.ts";
+import { SQL } from "../../features/network/nodes/postgres/schema.ts";
+import { hasSameAgents } from "../../features/network/nodes/replication/other-shape.ts";
 import { setJournalAside } from "../../storage/journal/journal.ts";
 import { JOURNAL_DIRECTORY } from "../../storage/journal/journal-files.ts";
 import { sizeOfJournal } from "../../storage/journal/journal-size.ts";
 import { pendingSnapshot } from "../../storage/pending-restore.ts";
-import { hasKeys } from "../../trust/keys/key-files.ts";
 import { withRowsOf } from "../config/named-topology.ts";
 import { readOptions, type Settings } from "../config/options.ts";
 import { hasKinds, readRemoteKinds } from "../config/remote-kinds.ts";

@@ -2,8 +2,8 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { MeshError } from "../../api/actor/errors.ts";
-import { isNamedRow, type Topology } from "../../coordination/topology/topology.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import { isNamedRow, type Topology } from "../../base/coordination/topology/topology.ts";
 import type { MeshJournal } from "../../storage/journal/journal.ts";
 import { JOURNAL_DIRECTORY } from "../../storage/journal/journal-files.ts";
 

@@ -1,14 +1,14 @@
 /** The steps of a change of the tree that need no files, and that a test mesh takes too. */
 
-import type { Cut } from "../../api/mesh/cut.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import type { TreeChanges } from "../../api/mesh/tree.ts";
-import { topologyWithMembers } from "../../coordination/topology/stored-members.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
-import { planMove } from "../../coordination/topology/tree-move.ts";
+import type { Cut } from "../../base/api/mesh/cut.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import type { TreeChanges } from "../../base/api/mesh/tree.ts";
+import { topologyWithMembers } from "../../base/coordination/topology/stored-members.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
+import { planMove } from "../../base/coordination/topology/tree-move.ts";
+import { readHead } from "../../features/named/state/record.ts";
+import { StateCodec } from "../../features/named/state/state-codec.ts";
 import { HELD, SKIPPED } from "../../mailbox/journal-entry.ts";
-import { readHead } from "../../named/state/record.ts";
-import { StateCodec } from "../../named/state/state-codec.ts";
 import {
   type AgendaItem,
   encodeItem,

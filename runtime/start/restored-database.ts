@@ -1,19 +1,19 @@
-/** The start of a node whose database or disk may have gone back in time. See `network/nodes/postgres/database-mark.ts`. */
+/** The start of a node whose database or disk may have gone back in time. See `features/network/nodes/postgres/database-mark.ts`. */
 
 import { existsSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { MeshError } from "../../api/actor/errors.ts";
-import { markValues } from "../../network/nodes/postgres/database-mark.ts";
-import { markPathOf, readMark } from "../../network/nodes/postgres/mark-file.ts";
-import { MeshDatabase } from "../../network/nodes/postgres/mesh-database.ts";
-import { ID_FILE } from "../../network/nodes/postgres/mesh-registration.ts";
-import { isDiskOutdated } from "../../network/nodes/postgres/outdated-disk.ts";
-import { NODES_SCHEMA, SQL } from "../../network/nodes/postgres/schema.ts";
-import { schemaVersion } from "../../platform/databases/postgres-migrations.ts";
-import type { StorePlan } from "../../platform/databases/store-plan.ts";
-import { whenFree } from "../../platform/deploys.ts";
-import { readIfPresent, syncDirectory } from "../../platform/files/atomic-write.ts";
-import { STORE_ANCHOR } from "../../platform/files/data-paths.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import { schemaVersion } from "../../base/platform/databases/postgres-migrations.ts";
+import type { StorePlan } from "../../base/platform/databases/store-plan.ts";
+import { whenFree } from "../../base/platform/deploys.ts";
+import { readIfPresent, syncDirectory } from "../../base/platform/files/atomic-write.ts";
+import { STORE_ANCHOR } from "../../base/platform/files/data-paths.ts";
+import { markValues } from "../../features/network/nodes/postgres/database-mark.ts";
+import { markPathOf, readMark } from "../../features/network/nodes/postgres/mark-file.ts";
+import { MeshDatabase } from "../../features/network/nodes/postgres/mesh-database.ts";
+import { ID_FILE } from "../../features/network/nodes/postgres/mesh-registration.ts";
+import { isDiskOutdated } from "../../features/network/nodes/postgres/outdated-disk.ts";
+import { NODES_SCHEMA, SQL } from "../../features/network/nodes/postgres/schema.ts";
 import { assertUnlocked, setJournalAside } from "../../storage/journal/journal.ts";
 import { JOURNAL_DIRECTORY } from "../../storage/journal/journal-files.ts";
 

@@ -1,9 +1,14 @@
-import { reviveError } from "../../api/actor/error-details.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { Incident } from "../../api/services/incident-api.ts";
-import { ACTIVE, DEGRADED, isOver, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
-import { isLiveRow } from "../../coordination/topology/tree.ts";
-import { type Pause, realPause } from "../../platform/scheduler.ts";
+import { reviveError } from "../../base/api/actor/error-details.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { Incident } from "../../base/api/services/incident-api.ts";
+import {
+  ACTIVE,
+  DEGRADED,
+  isOver,
+  VACANT_SLOT,
+} from "../../base/coordination/registry/agent-state.ts";
+import { isLiveRow } from "../../base/coordination/topology/tree.ts";
+import { type Pause, realPause } from "../../base/platform/scheduler.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
 
 /** How long restarts may continue without any agent starting, ms. The default policy gives up after about 2 s. */

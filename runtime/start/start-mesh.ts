@@ -1,16 +1,16 @@
 import { existsSync } from "node:fs";
 import { workerData } from "node:worker_threads";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
 import {
   limitCompileCache,
   saveCompileCache,
   useCompileCache,
-} from "../../platform/compile-cache.ts";
-import { checkNodeVersion } from "../../platform/node-version.ts";
-import { codeUrl } from "../../platform/package-files.ts";
+} from "../../base/platform/compile-cache.ts";
+import { checkNodeVersion } from "../../base/platform/node-version.ts";
+import { codeUrl } from "../../base/platform/package-files.ts";
 import { knownMeshOptions } from "../config/option-names.ts";
 
 /** Starts a mesh without a control socket. Rejects as `createMesh` does. */

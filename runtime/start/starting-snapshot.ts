@@ -1,14 +1,14 @@
 /** Fits the snapshot that a mesh starts from to the mesh's tree and `maxActive`. */
 
 import { isDeepStrictEqual } from "node:util";
-import type { MeshError } from "../../api/actor/errors.ts";
-import type { Cut } from "../../api/mesh/cut.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import { createTopology, topologySize } from "../../coordination/topology/topology.ts";
-import { canMove } from "../../coordination/topology/tree-move.ts";
-import { hasSameAgents } from "../../network/nodes/replication/other-shape.ts";
+import type { MeshError } from "../../base/api/actor/errors.ts";
+import type { Cut } from "../../base/api/mesh/cut.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import { createTopology, topologySize } from "../../base/coordination/topology/topology.ts";
+import { canMove } from "../../base/coordination/topology/tree-move.ts";
+import { hasKeys } from "../../base/trust/keys/key-files.ts";
+import { hasSameAgents } from "../../features/network/nodes/replication/other-shape.ts";
 import type { MovedCut } from "../../storage/tree-move/moved-cut.ts";
-import { hasKeys } from "../../trust/keys/key-files.ts";
 import { withRefs, withRowsOf } from "../config/named-topology.ts";
 import { readOptions } from "../config/options.ts";
 

@@ -2,21 +2,22 @@
 
 import { join } from "node:path";
 import { behaviorAt } from "../../actors/cell/role-behaviors.ts";
-import type { Behavior } from "../../api/actor/behavior.ts";
-import { thrownMessage } from "../../api/actor/error-details.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { Cut } from "../../api/mesh/cut.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { statesAtStart } from "../../coordination/registry/agent-state.ts";
-import { listAgents, numericAddressOf } from "../../coordination/topology/address.ts";
-import { topologyWithMembers } from "../../coordination/topology/stored-members.ts";
-import { hasSameNames, type TreeMove } from "../../coordination/topology/tree-move.ts";
-import type { AgentStore } from "../../named/stores/store.ts";
-import { systemClock } from "../../platform/clock.ts";
-import { backupsOf, JOURNAL_LOCK } from "../../platform/files/data-paths.ts";
-import { closeChunks } from "../../platform/files/file-chunks.ts";
-import { whileLocked } from "../../platform/locks/directory-lock.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import { thrownMessage } from "../../base/api/actor/error-details.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { Cut } from "../../base/api/mesh/cut.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { statesAtStart } from "../../base/coordination/registry/agent-state.ts";
+import { listAgents, numericAddressOf } from "../../base/coordination/topology/address.ts";
+import { topologyWithMembers } from "../../base/coordination/topology/stored-members.ts";
+import { hasSameNames, type TreeMove } from "../../base/coordination/topology/tree-move.ts";
+import { systemClock } from "../../base/platform/clock.ts";
+import { backupsOf, JOURNAL_LOCK } from "../../base/platform/files/data-paths.ts";
+import { closeChunks } from "../../base/platform/files/file-chunks.ts";
+import { whileLocked } from "../../base/platform/locks/directory-lock.ts";
+import { hasKeys } from "../../base/trust/keys/key-files.ts";
+import type { AgentStore } from "../../features/named/stores/store.ts";
 import type { TreeChangedError } from "../../storage/journal/journal.ts";
 import { BY_BACKUP } from "../../storage/journal/journal-recovery.ts";
 import { StoppedJournal } from "../../storage/journal/stopped-journal.ts";
@@ -25,7 +26,6 @@ import { describeChanges, type MovedCut, refusedMove } from "../../storage/tree-
 import { movedThreats } from "../../storage/tree-move/moved-guards.ts";
 import type { StoredThreats } from "../../supervisors/safeguards/threats-file.ts";
 import { threatsFile } from "../../supervisors/safeguards/threats-file.ts";
-import { hasKeys } from "../../trust/keys/key-files.ts";
 import { writeBackup } from "../backups/backup-files.ts";
 import { withoutOperations } from "../backups/without-operations.ts";
 import type { Settings } from "../config/options.ts";
@@ -117,7 +117,7 @@ export async function prepareKeys(
   // The start then keeps the earlier `maxActive`.
   if (hasSameNames(from, to) && from.named > 0 && to.named > 0)
     throw refusedMove(from, to, "the keys in the data directory were made for the earlier value");
-  const { KeyStore } = await import("../../trust/keys/key-store.ts");
+  const { KeyStore } = await import("../../base/trust/keys/key-store.ts");
   const keys = KeyStore.open(dataDir, process.env);
   if (keys.states.holding().length > 0)
     throw refusedMove(

@@ -1,9 +1,9 @@
-import type { Clock, Log } from "../../api/actor/ports.ts";
-import type { AdapterService } from "../../api/mesh/agent-api.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { MeshStatus } from "../../api/mesh/status-api.ts";
-import type { LimitService } from "../../llm/limit/limit-service.ts";
-import { type Scheduler, systemLater } from "../../platform/scheduler.ts";
+import type { Clock, Log } from "../../base/api/actor/ports.ts";
+import type { AdapterService } from "../../base/api/mesh/agent-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { MeshStatus } from "../../base/api/mesh/status-api.ts";
+import { type Scheduler, systemLater } from "../../base/platform/scheduler.ts";
+import type { LimitService } from "../../features/llm/limit/limit-service.ts";
 import type { MainModule } from "../modules/behavior-modules.ts";
 
 /** The main-thread services of the agent modules, one per module. They are open while the mesh runs. */

@@ -1,5 +1,5 @@
 /** Waits from the start of the workers until all agents are ready. */
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
 import type { WorkerPool } from "./worker-pool.ts";
 
 /** The conditions that end the wait early. */

@@ -1,11 +1,14 @@
 /** Measures how much other processes compete with the workers for the cores. */
 import type { ThreadView } from "../../actors/thread/memory.ts";
-import { contentionBetween, type ProcessorTimes } from "../../coordination/planning/contention.ts";
+import {
+  contentionBetween,
+  type ProcessorTimes,
+} from "../../base/coordination/planning/contention.ts";
+import { systemClock } from "../../base/platform/clock.ts";
+import { schedulerTimes } from "../../base/platform/core-waits.ts";
+import { otherProcessesMeter } from "../../base/platform/processor-times.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CONTENTION_F64, CONTROL_SYSTEM_THREAD_ID } from "../../mailbox/layout.ts";
-import { systemClock } from "../../platform/clock.ts";
-import { schedulerTimes } from "../../platform/core-waits.ts";
-import { otherProcessesMeter } from "../../platform/processor-times.ts";
 
 /** The system counts in steps of 10 ms, so a shorter period cannot be measured, ms. */
 const MIN_PERIOD_MS = 200;

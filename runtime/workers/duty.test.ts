@@ -1,6 +1,6 @@
 import { constants, PerformanceObserver } from "node:perf_hooks";
 import { assert, expect, test } from "vitest";
-import { systemClock } from "../../platform/clock.ts";
+import { systemClock } from "../../base/platform/clock.ts";
 import { runDuty } from "./duty.ts";
 
 const NEVER = { nextDueMs: () => Number.POSITIVE_INFINITY, size: 0 };

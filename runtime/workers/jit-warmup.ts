@@ -1,10 +1,10 @@
 import type { MeshPlan, ThreadView } from "../../actors/thread/memory.ts";
-import type { Clock } from "../../api/actor/ports.ts";
+import type { Clock } from "../../base/api/actor/ports.ts";
+import { systemClock } from "../../base/platform/clock.ts";
+import { shrinkHeap } from "../../base/platform/heap.ts";
+import { turnOfEventLoop } from "../../base/platform/scheduler.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_ARRIVAL_F64, CONTROL_TURNS } from "../../mailbox/layout.ts";
-import { systemClock } from "../../platform/clock.ts";
-import { shrinkHeap } from "../../platform/heap.ts";
-import { turnOfEventLoop } from "../../platform/scheduler.ts";
 import { isNearT } from "./warmup-gate.ts";
 import { WarmUpMesh } from "./warmup-mesh.ts";
 

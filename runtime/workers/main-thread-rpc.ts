@@ -3,9 +3,9 @@
  * closes when the thread exits: the caller dies with its thread, and later replies are dropped.
  */
 import { MessagePort } from "node:worker_threads";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { AdapterService } from "../../api/mesh/agent-api.ts";
-import { PendingRequests } from "../../platform/pending-requests.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { AdapterService } from "../../base/api/mesh/agent-api.ts";
+import { PendingRequests } from "../../base/platform/pending-requests.ts";
 
 /** A request from a worker. */
 interface Call {

@@ -1,12 +1,12 @@
 import type { MeshPlan } from "../../actors/thread/memory.ts";
 import { sectorOfName } from "../../actors/thread/names.ts";
-import { defineKind } from "../../api/named/kind.ts";
-import type { KindContext } from "../../api/named/kind-context.ts";
-import { coordinatorOf } from "../../coordination/topology/topology.ts";
+import { defineKind } from "../../base/api/named/kind.ts";
+import type { KindContext } from "../../base/api/named/kind-context.ts";
+import { coordinatorOf } from "../../base/coordination/topology/topology.ts";
+import { Verb } from "../../features/named/calls/protocol.ts";
+import { NamedHost } from "../../features/named/host.ts";
+import { remoteStore } from "../../features/named/stores/store-rpc.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
-import { Verb } from "../../named/calls/protocol.ts";
-import { NamedHost } from "../../named/host.ts";
-import { remoteStore } from "../../named/stores/store-rpc.ts";
 import { ARRIVAL_MS, WarmUpMesh } from "./warmup-mesh.ts";
 
 /** Number of timed operations after which V8 has compiled their code path. */

@@ -1,6 +1,6 @@
-import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import type { ActorContext } from "../../api/actor/context.ts";
-import { type Result, ready } from "../../api/actor/result.ts";
+import { type Behavior, defineAgent } from "../../base/api/actor/behavior.ts";
+import type { ActorContext } from "../../base/api/actor/context.ts";
+import { type Result, ready } from "../../base/api/actor/result.ts";
 
 /** Range of work times of the warm-up agents that answer asynchronously, ms. */
 const MIN_WORK_MS = 5;

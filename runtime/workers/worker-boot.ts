@@ -1,8 +1,8 @@
 import type { SavedState } from "../../actors/thread/control-requests.ts";
-import type { Behavior } from "../../api/actor/behavior.ts";
-import { sectorsOfWorker } from "../../coordination/topology/placement.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import { sectorsOfWorker } from "../../base/coordination/topology/placement.ts";
+import type { NamedBehavior } from "../../features/named/host.ts";
 import { CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
-import type { NamedBehavior } from "../../named/host.ts";
 import { type Death, recoverThread } from "../dispatch/crash-recovery.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
 

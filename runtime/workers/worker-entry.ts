@@ -1,5 +1,5 @@
 import { workerData } from "node:worker_threads";
-import { saveCompileCache, useCompileCache } from "../../platform/compile-cache.ts";
+import { saveCompileCache, useCompileCache } from "../../base/platform/compile-cache.ts";
 import type { ThreadData } from "./thread-pool.ts";
 import type runWorker from "./worker.ts";
 

@@ -1,9 +1,13 @@
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import type { MeshPlan } from "../../actors/thread/memory.ts";
-import { reviveError } from "../../api/actor/error-details.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { Clock, Log } from "../../api/actor/ports.ts";
-import type { AdapterService } from "../../api/mesh/agent-api.ts";
+import { reviveError } from "../../base/api/actor/error-details.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { Clock, Log } from "../../base/api/actor/ports.ts";
+import type { AdapterService } from "../../base/api/mesh/agent-api.ts";
+import { backOffMs } from "../../base/platform/back-off.ts";
+import type { LogOptions } from "../../base/platform/logging/log.ts";
+import { Deferred, withinMs } from "../../base/platform/promises.ts";
+import type { Session } from "../../base/trust/lanes/trust-plan.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import {
@@ -20,11 +24,7 @@ import {
   Command,
   ThreadState,
 } from "../../mailbox/layout.ts";
-import { backOffMs } from "../../platform/back-off.ts";
-import type { LogOptions } from "../../platform/logging/log.ts";
-import { Deferred, withinMs } from "../../platform/promises.ts";
 import type { PoolListener } from "../../supervisors/worker-host.ts";
-import type { Session } from "../../trust/lanes/trust-plan.ts";
 import type { ModuleVersions } from "../modules/module-versions.ts";
 import { type StartService, serveAdapterServices } from "./main-thread-rpc.ts";
 import { endUnusedThreads, type ThreadPool } from "./thread-pool.ts";

@@ -2,10 +2,20 @@ import { randomUUID } from "node:crypto";
 import { type MessagePort, threadId } from "node:worker_threads";
 import type { SavedState } from "../../actors/thread/control-requests.ts";
 import { type MeshPlan, viewMemory } from "../../actors/thread/memory.ts";
-import type { Behavior } from "../../api/actor/behavior.ts";
-import { describeError, type ErrorDetails } from "../../api/actor/error-details.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { Clock } from "../../api/actor/ports.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import { describeError, type ErrorDetails } from "../../base/api/actor/error-details.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { Clock } from "../../base/api/actor/ports.ts";
+import { seededRandom, systemClock } from "../../base/platform/clock.ts";
+import { traceContinuations } from "../../base/platform/continuation-tracer.ts";
+import { systemThreadId, threadProcessorMs } from "../../base/platform/core-waits.ts";
+import { shrinkHeap, usedHeapBytes } from "../../base/platform/heap.ts";
+import { createLog, type LogOptions } from "../../base/platform/logging/log.ts";
+import { limitRepeats } from "../../base/platform/logging/repeat-limit.ts";
+import { openTelemetry } from "../../base/platform/logging/telemetry.ts";
+import { afterMicrotasks, backgroundLater } from "../../base/platform/scheduler.ts";
+import { catchStrayErrors, crashThread } from "../../base/platform/stray-errors.ts";
+import type { Session } from "../../base/trust/lanes/trust-plan.ts";
 import {
   CONTROL_ARRIVAL_F64,
   CONTROL_BOOTED,
@@ -16,16 +26,6 @@ import {
   CONTROL_TURNS,
   Command,
 } from "../../mailbox/layout.ts";
-import { seededRandom, systemClock } from "../../platform/clock.ts";
-import { traceContinuations } from "../../platform/continuation-tracer.ts";
-import { systemThreadId, threadProcessorMs } from "../../platform/core-waits.ts";
-import { shrinkHeap, usedHeapBytes } from "../../platform/heap.ts";
-import { createLog, type LogOptions } from "../../platform/logging/log.ts";
-import { limitRepeats } from "../../platform/logging/repeat-limit.ts";
-import { openTelemetry } from "../../platform/logging/telemetry.ts";
-import { afterMicrotasks, backgroundLater } from "../../platform/scheduler.ts";
-import { catchStrayErrors, crashThread } from "../../platform/stray-errors.ts";
-import type { Session } from "../../trust/lanes/trust-plan.ts";
 import type { Death } from "../dispatch/crash-recovery.ts";
 import { Dispatcher } from "../dispatch/dispatcher.ts";
 import { type ModuleHost, prepareImports } from "../modules/behavior-modules.ts";

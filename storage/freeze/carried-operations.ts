@@ -1,5 +1,5 @@
-import type { Cut, CutGather, CutOperation } from "../../api/mesh/cut.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
+import type { Cut, CutGather, CutOperation } from "../../base/api/mesh/cut.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
 import { SectorShare } from "../../operations/orchestrator/gather.ts";
 
 /** The operations that a mesh resumes when it starts from a cut. */

@@ -7,7 +7,7 @@ import {
   type ThreadView,
   viewMemory,
 } from "../../actors/thread/memory.ts";
-import type { CutEvent } from "../../api/mesh/cut.ts";
+import type { CutEvent } from "../../base/api/mesh/cut.ts";
 import {
   CUT_VERSION,
   type Cut,
@@ -18,24 +18,24 @@ import {
   type CutOperation,
   type CutRegistry,
   type CutSnapshot,
-} from "../../api/mesh/cut.ts";
-import type { ArrivalShare } from "../../coordination/prediction/arrival-move.ts";
-import { mapWords, popCount } from "../../coordination/primitives/bitmap.ts";
+} from "../../base/api/mesh/cut.ts";
+import type { ArrivalShare } from "../../base/coordination/prediction/arrival-move.ts";
+import { mapWords, popCount } from "../../base/coordination/primitives/bitmap.ts";
 import {
   REGISTRY_COLUMNS,
   type Registry,
   rowsInUse,
-} from "../../coordination/registry/registry.ts";
-import { isRecordSubject } from "../../coordination/topology/member-record.ts";
-import { defaultSpawnCapacity } from "../../coordination/topology/spawn-capacity.ts";
+} from "../../base/coordination/registry/registry.ts";
+import { isRecordSubject } from "../../base/coordination/topology/member-record.ts";
+import { defaultSpawnCapacity } from "../../base/coordination/topology/spawn-capacity.ts";
 import {
   BASE_SPAWN_CAPACITY,
   isNamedRow,
   sectorOf,
   type Topology,
   topologySize,
-} from "../../coordination/topology/topology.ts";
-import { isLiveRow } from "../../coordination/topology/tree.ts";
+} from "../../base/coordination/topology/topology.ts";
+import { isLiveRow } from "../../base/coordination/topology/tree.ts";
 import { type ActorResource, resourceIn } from "../../mailbox/actor-resource.ts";
 import type { Custody } from "../../mailbox/custody.ts";
 import { readCounts } from "../../mailbox/cycle-counters.ts";

@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { Cut, CutGather, CutMessage } from "../../api/mesh/cut.ts";
-import { CutError } from "../../api/mesh/cut.ts";
-import { createTopology } from "../../coordination/topology/topology.ts";
+import type { Cut, CutGather, CutMessage } from "../../base/api/mesh/cut.ts";
+import { CutError } from "../../base/api/mesh/cut.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
 import type { ActorResource } from "../../mailbox/actor-resource.ts";
 import { cutOf, messageTo, snapshotOf } from "../../test/support/cut.ts";
 import { SMALL } from "../../test/support/mesh.ts";

@@ -8,15 +8,15 @@ import {
   type CutMessageKind,
   type CutSnapshot,
   checkCut,
-} from "../../api/mesh/cut.ts";
-import type { ArrivalShare } from "../../coordination/prediction/arrival-move.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+} from "../../base/api/mesh/cut.ts";
+import type { ArrivalShare } from "../../base/coordination/prediction/arrival-move.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import {
   isRecordSubject,
   membersAmong,
   snapshotsOfMembers,
-} from "../../coordination/topology/member-record.ts";
-import { hasLivePlaces } from "../../coordination/topology/tree.ts";
+} from "../../base/coordination/topology/member-record.ts";
+import { hasLivePlaces } from "../../base/coordination/topology/tree.ts";
 import {
   type ActorResource,
   type ResourceRow,

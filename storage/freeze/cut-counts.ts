@@ -1,4 +1,4 @@
-import type { CutCounts } from "../../api/mesh/cut.ts";
+import type { CutCounts } from "../../base/api/mesh/cut.ts";
 import { Count } from "../../mailbox/layout.ts";
 
 /** The thread's counter behind each count of a cut. */

@@ -1,11 +1,11 @@
-import type { Cut, CutCounts, CutMessage } from "../../api/mesh/cut.ts";
-import { bytesPerRow } from "../../coordination/primitives/columns.ts";
-import { AGENT_STATES } from "../../coordination/registry/agent-state.ts";
-import { REGISTRY_LAYOUT } from "../../coordination/registry/registry.ts";
-import { addressOf } from "../../coordination/topology/address.ts";
-import { withSpawnCapacity } from "../../coordination/topology/spawn-capacity.ts";
-import { topologyWithMembers } from "../../coordination/topology/stored-members.ts";
-import { isOccupiedAtStart, type Topology } from "../../coordination/topology/topology.ts";
+import type { Cut, CutCounts, CutMessage } from "../../base/api/mesh/cut.ts";
+import { bytesPerRow } from "../../base/coordination/primitives/columns.ts";
+import { AGENT_STATES } from "../../base/coordination/registry/agent-state.ts";
+import { REGISTRY_LAYOUT } from "../../base/coordination/registry/registry.ts";
+import { addressOf } from "../../base/coordination/topology/address.ts";
+import { withSpawnCapacity } from "../../base/coordination/topology/spawn-capacity.ts";
+import { topologyWithMembers } from "../../base/coordination/topology/stored-members.ts";
+import { isOccupiedAtStart, type Topology } from "../../base/coordination/topology/topology.ts";
 import type { ActorResource } from "../../mailbox/actor-resource.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 

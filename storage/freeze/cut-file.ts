@@ -3,17 +3,17 @@ import { closeSync, constants, fstatSync, openSync, read } from "node:fs";
 import { open, rename, stat, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { type Cut, CutError } from "../../api/mesh/cut.ts";
-import { removeAbandonedParts } from "../../platform/files/abandoned-parts.ts";
-import { flushDirectory } from "../../platform/files/atomic-write.ts";
+import { type Cut, CutError } from "../../base/api/mesh/cut.ts";
+import { removeAbandonedParts } from "../../base/platform/files/abandoned-parts.ts";
+import { flushDirectory } from "../../base/platform/files/atomic-write.ts";
 import {
   closeChunks,
   fileChunks,
   IN_MEMORY_BYTES,
   readRange,
-} from "../../platform/files/file-chunks.ts";
-import { makeFolder } from "../../platform/files/make-directory.ts";
-import { turnOfEventLoop } from "../../platform/scheduler.ts";
+} from "../../base/platform/files/file-chunks.ts";
+import { makeFolder } from "../../base/platform/files/make-directory.ts";
+import { turnOfEventLoop } from "../../base/platform/scheduler.ts";
 import {
   decodeCut,
   encodeCut,

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { CutGuards } from "../../api/mesh/cut.ts";
-import { createTopology } from "../../coordination/topology/topology.ts";
+import type { CutGuards } from "../../base/api/mesh/cut.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import type { Shape } from "../../mailbox/values/shapes.ts";
 import { cutOf, messageTo, snapshotOf } from "../../test/support/cut.ts";

@@ -1,9 +1,13 @@
-import { type Cut, type CutCounts, type CutMessage, checkCut } from "../../api/mesh/cut.ts";
-import { arrivalBytes } from "../../coordination/prediction/arrival-columns.ts";
-import { moveArrivals } from "../../coordination/prediction/arrival-move.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { runsOf } from "../../coordination/topology/growth-plan.ts";
-import { createTopology, sectorOf, type Topology } from "../../coordination/topology/topology.ts";
+import { type Cut, type CutCounts, type CutMessage, checkCut } from "../../base/api/mesh/cut.ts";
+import { arrivalBytes } from "../../base/coordination/prediction/arrival-columns.ts";
+import { moveArrivals } from "../../base/coordination/prediction/arrival-move.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { runsOf } from "../../base/coordination/topology/growth-plan.ts";
+import {
+  createTopology,
+  sectorOf,
+  type Topology,
+} from "../../base/coordination/topology/topology.ts";
 import type { ActorResource } from "../../mailbox/actor-resource.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import type { Shape } from "../../mailbox/values/shapes.ts";

@@ -1,11 +1,14 @@
 /** The members in a mesh snapshot. */
-import type { Cut, CutMessage, CutSnapshot } from "../../api/mesh/cut.ts";
-import { NOT_STARTED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
-import type { Registry } from "../../coordination/registry/registry.ts";
-import { membersAmong } from "../../coordination/topology/member-record.ts";
-import { bindMembers, topologyWithMembers } from "../../coordination/topology/stored-members.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
-import { hasAgentAt, isLiveRow } from "../../coordination/topology/tree.ts";
+import type { Cut, CutMessage, CutSnapshot } from "../../base/api/mesh/cut.ts";
+import { NOT_STARTED, VACANT_SLOT } from "../../base/coordination/registry/agent-state.ts";
+import type { Registry } from "../../base/coordination/registry/registry.ts";
+import { membersAmong } from "../../base/coordination/topology/member-record.ts";
+import {
+  bindMembers,
+  topologyWithMembers,
+} from "../../base/coordination/topology/stored-members.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
+import { hasAgentAt, isLiveRow } from "../../base/coordination/topology/tree.ts";
 
 /**
  * Gives a new snapshot of a mesh the members whose records are among `snapshots`. Those decide, because main's table follows

@@ -6,8 +6,8 @@ import {
   type ThreadView,
   viewMemory,
 } from "../../actors/thread/memory.ts";
-import { thrownMessage } from "../../api/actor/error-details.ts";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { thrownMessage } from "../../base/api/actor/error-details.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
 import {
   type Cut,
   type CutCounts,
@@ -15,23 +15,27 @@ import {
   type CutMessage,
   type CutMessageKind,
   checkCut,
-} from "../../api/mesh/cut.ts";
-import { moveArrivals } from "../../coordination/prediction/arrival-move.ts";
-import { NOT_STARTED } from "../../coordination/registry/agent-state.ts";
-import { applyPriors } from "../../coordination/registry/profile.ts";
-import { REGISTRY_COLUMNS, type Registry, useRows } from "../../coordination/registry/registry.ts";
-import { RECORD_SUBJECTS } from "../../coordination/topology/member-record.ts";
+} from "../../base/api/mesh/cut.ts";
+import { moveArrivals } from "../../base/coordination/prediction/arrival-move.ts";
+import { NOT_STARTED } from "../../base/coordination/registry/agent-state.ts";
+import { applyPriors } from "../../base/coordination/registry/profile.ts";
+import {
+  REGISTRY_COLUMNS,
+  type Registry,
+  useRows,
+} from "../../base/coordination/registry/registry.ts";
+import { RECORD_SUBJECTS } from "../../base/coordination/topology/member-record.ts";
 import {
   createTopology,
   type Topology,
   topologySize,
-} from "../../coordination/topology/topology.ts";
-import { isLiveRow } from "../../coordination/topology/tree.ts";
+} from "../../base/coordination/topology/topology.ts";
+import { isLiveRow } from "../../base/coordination/topology/tree.ts";
 import {
   describeMovedAgent,
   describeTreeChanges,
-} from "../../coordination/topology/tree-changes.ts";
-import { hasSameRefs } from "../../coordination/topology/tree-move.ts";
+} from "../../base/coordination/topology/tree-changes.ts";
+import { hasSameRefs } from "../../base/coordination/topology/tree-move.ts";
 import { type ActorResource, keepResource } from "../../mailbox/actor-resource.ts";
 import { type Custody, MAX_CUSTODY_FRAME_BYTES } from "../../mailbox/custody.ts";
 import { embargoUntil, MAX_AHEAD_MS, NO_EMBARGO } from "../../mailbox/embargo.ts";

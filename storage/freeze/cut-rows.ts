@@ -1,5 +1,5 @@
-import type { Cut } from "../../api/mesh/cut.ts";
-import { createTopology } from "../../coordination/topology/topology.ts";
+import type { Cut } from "../../base/api/mesh/cut.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
 import type { ActorResource } from "../../mailbox/actor-resource.ts";
 
 type Entries = Pick<Cut, "snapshots" | "messages" | "belongings" | "deadLetters">;

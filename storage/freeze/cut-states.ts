@@ -1,7 +1,7 @@
-import type { Cut } from "../../api/mesh/cut.ts";
-import type { Preserved } from "../../api/services/freeze-api.ts";
-import { isOver } from "../../coordination/registry/agent-state.ts";
-import { createTopology, isNamedRow } from "../../coordination/topology/topology.ts";
+import type { Cut } from "../../base/api/mesh/cut.ts";
+import type { Preserved } from "../../base/api/services/freeze-api.ts";
+import { isOver } from "../../base/coordination/registry/agent-state.ts";
+import { createTopology, isNamedRow } from "../../base/coordination/topology/topology.ts";
 
 /** Counts the saved and unsaved states of a cut. Named agents are in neither count: most of them are in the store. */
 export function countStates(cut: Cut): Pick<Preserved, "snapshots" | "withoutSnapshot"> {

@@ -1,5 +1,5 @@
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import type { TopologyOptions } from "../../coordination/topology/topology.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import type { TopologyOptions } from "../../base/coordination/topology/topology.ts";
 
 /** The topology from the options, or else from the cut that the mesh starts from. */
 export function topologyFrom({ topology, from }: MeshOptions): TopologyOptions {

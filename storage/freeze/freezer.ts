@@ -3,10 +3,10 @@ import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import type { Outbox } from "../../actors/sending/outbox.ts";
 import { addressIn, isName } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
-import { type Cut, checkCut, type LiveCut } from "../../api/mesh/cut.ts";
-import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
-import type { MeshStatus } from "../../api/mesh/status-api.ts";
+import { InvalidOptionError, MeshError } from "../../base/api/actor/errors.ts";
+import { type Cut, checkCut, type LiveCut } from "../../base/api/mesh/cut.ts";
+import type { MeshListeners } from "../../base/api/mesh/mesh-listeners.ts";
+import type { MeshStatus } from "../../base/api/mesh/status-api.ts";
 import {
   describeLateWorkers,
   type FreezeOptions,
@@ -15,8 +15,12 @@ import {
   type LateWorker,
   type Preserved,
   type ThawResult,
-} from "../../api/services/freeze-api.ts";
-import { isOver } from "../../coordination/registry/agent-state.ts";
+} from "../../base/api/services/freeze-api.ts";
+import { isOver } from "../../base/coordination/registry/agent-state.ts";
+import { wallOffsetMs } from "../../base/platform/clock.ts";
+import { toDateMs, withDates } from "../../base/platform/dates.ts";
+import { pauseOn } from "../../base/platform/promises.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
 import {
@@ -33,10 +37,6 @@ import {
   ThreadState,
 } from "../../mailbox/layout.ts";
 import { decodeItem, isRecord } from "../../operations/agenda/agenda-record.ts";
-import { wallOffsetMs } from "../../platform/clock.ts";
-import { toDateMs, withDates } from "../../platform/dates.ts";
-import { pauseOn } from "../../platform/promises.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 import { type MainState, takeCut } from "./cut-capture.ts";
 import { assertReplaceable, frozenFile, writeCut } from "./cut-file.ts";
 import { countStates } from "./cut-states.ts";

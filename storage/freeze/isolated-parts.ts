@@ -1,8 +1,8 @@
-import type { Cut } from "../../api/mesh/cut.ts";
-import type { IsolatedPart } from "../../api/mesh/node-api.ts";
-import { QUARANTINED } from "../../coordination/registry/agent-state.ts";
-import { indexOfAddress } from "../../coordination/topology/address.ts";
-import { createTopology, sectorOf } from "../../coordination/topology/topology.ts";
+import type { Cut } from "../../base/api/mesh/cut.ts";
+import type { IsolatedPart } from "../../base/api/mesh/node-api.ts";
+import { QUARANTINED } from "../../base/coordination/registry/agent-state.ts";
+import { indexOfAddress } from "../../base/coordination/topology/address.ts";
+import { createTopology, sectorOf } from "../../base/coordination/topology/topology.ts";
 
 /** The parts that were isolated for a threat when the cut was taken, excluding agents already replaced. */
 export function isolatedIn({ guards, topology, registry }: Cut): readonly IsolatedPart[] {

@@ -1,13 +1,13 @@
 /** What a freeze does about agents in other processes, which act at T by their own clocks. */
 
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { MARK_READY, MARK_SENT, markIn } from "../../coordination/registry/operation-mark.ts";
-import { FLAG_ACTS } from "../../coordination/registry/registry.ts";
-import { AVOIDED_MARKS, FROZEN_MARKS } from "../../coordination/routing/routes.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
+import { MARK_READY, MARK_SENT, markIn } from "../../base/coordination/registry/operation-mark.ts";
+import { FLAG_ACTS } from "../../base/coordination/registry/registry.ts";
+import { AVOIDED_MARKS, FROZEN_MARKS } from "../../base/coordination/routing/routes.ts";
+import { isNamedRow } from "../../base/coordination/topology/topology.ts";
+import { pauseOn } from "../../base/platform/promises.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import type { Gather } from "../../operations/orchestrator/gather.ts";
-import { pauseOn } from "../../platform/promises.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 
 /** Time that devices get to confirm a withdrawal, and the time between two checks, ms. */
 const [CONFIRM_MS, CHECK_MS] = [2000, 10];

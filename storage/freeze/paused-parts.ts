@@ -3,17 +3,17 @@ import { coordinatorOfName, isName } from "../../actors/thread/addresses.ts";
 import type { Request } from "../../actors/thread/control-requests.ts";
 import { MAX_PARTS } from "../../actors/thread/frozen-names.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
-import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
-import type { Clock } from "../../api/actor/ports.ts";
-import type { PausedPart } from "../../api/mesh/node-api.ts";
-import type { Frozen, LateWorker, ThawResult } from "../../api/services/freeze-api.ts";
-import { isOver } from "../../coordination/registry/agent-state.ts";
-import { RouteMark } from "../../coordination/routing/routes.ts";
-import { indexOfAddress } from "../../coordination/topology/address.ts";
-import { sectorOf } from "../../coordination/topology/topology.ts";
+import { InvalidOptionError, MeshError } from "../../base/api/actor/errors.ts";
+import type { Clock } from "../../base/api/actor/ports.ts";
+import type { PausedPart } from "../../base/api/mesh/node-api.ts";
+import type { Frozen, LateWorker, ThawResult } from "../../base/api/services/freeze-api.ts";
+import { isOver } from "../../base/coordination/registry/agent-state.ts";
+import { RouteMark } from "../../base/coordination/routing/routes.ts";
+import { indexOfAddress } from "../../base/coordination/topology/address.ts";
+import { sectorOf } from "../../base/coordination/topology/topology.ts";
+import { wallOffsetMs } from "../../base/platform/clock.ts";
+import { withDates } from "../../base/platform/dates.ts";
 import { type AgentRange, selectRange } from "../../operations/orchestrator/selection.ts";
-import { wallOffsetMs } from "../../platform/clock.ts";
-import { withDates } from "../../platform/dates.ts";
 
 interface Part extends Frozen {
   /** Empty for a name, whose row may change. */

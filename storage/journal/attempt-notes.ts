@@ -10,8 +10,8 @@
 import { constants, ftruncateSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import type { AttemptNote, AttemptPlan } from "../../actors/thread/journal-attempts.ts";
-import type { CutMessage } from "../../api/mesh/cut.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
+import type { CutMessage } from "../../base/api/mesh/cut.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
 import type { LiveContents } from "./journal-live.ts";
 
 const FILE = "attempts";

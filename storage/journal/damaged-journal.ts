@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { missingCommits } from "../../actors/thread/store-progress.ts";
-import { createTopology, isNamedRow } from "../../coordination/topology/topology.ts";
+import { createTopology, isNamedRow } from "../../base/coordination/topology/topology.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import {
   type JournalBatch,

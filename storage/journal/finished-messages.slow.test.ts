@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { coordinatorOf, createTopology } from "../../coordination/topology/topology.ts";
+import { coordinatorOf, createTopology } from "../../base/coordination/topology/topology.ts";
 import { HANDED_OVER } from "../../mailbox/journal-entry.ts";
 import { JournalHarness } from "../../test/support/journal-desk.ts";
 import type { MemoryJournal } from "../../test/support/memory-journal.ts";

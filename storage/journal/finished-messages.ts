@@ -1,5 +1,5 @@
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
-import { sectorOf, type Topology } from "../../coordination/topology/topology.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
+import { sectorOf, type Topology } from "../../base/coordination/topology/topology.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import {
   ENTRY_DATA,

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { journalBytes, journalControl, journalRing } from "../../actors/thread/journal-memory.ts";
 import { type JournalPlan, viewMemory } from "../../actors/thread/memory.ts";
-import type { Behavior } from "../../api/actor/behavior.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
 import { Count, JOURNAL_BATCHES } from "../../mailbox/layout.ts";
 import { recoverThread } from "../../runtime/dispatch/crash-recovery.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";

@@ -1,6 +1,6 @@
-import type { Log } from "../../api/actor/ports.ts";
-import type { Incident } from "../../api/services/incident-api.ts";
-import { systemClock } from "../../platform/clock.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
+import type { Incident } from "../../base/api/services/incident-api.ts";
+import { systemClock } from "../../base/platform/clock.ts";
 
 /** Time without a failure after which the disk counts as recovered, ms. A nearly full disk fails intermittently. */
 const STEADY_MS = 5_000;

@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
-import { createTopology } from "../../coordination/topology/topology.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
 import { JOURNAL_RETAINS } from "../../mailbox/layout.ts";
 import { foundIn, JournalHarness } from "../../test/support/journal-desk.ts";
 import { recoverJournal } from "./journal-recovery.ts";

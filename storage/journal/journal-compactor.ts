@@ -1,4 +1,4 @@
-import type { Topology } from "../../coordination/topology/topology.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { JOURNAL_BATCH_BYTES } from "../../mailbox/journal-batch.ts";
 import { EntryKind } from "../../mailbox/journal-entry.ts";

@@ -1,10 +1,15 @@
 /** Turns a recovered journal into the mesh snapshot that its mesh resumes from. */
 
-import { CUT_VERSION, type Cut, type CutDeadLetter, type CutMessage } from "../../api/mesh/cut.ts";
-import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { membersAmong } from "../../coordination/topology/member-record.ts";
-import { createTopology } from "../../coordination/topology/topology.ts";
+import {
+  CUT_VERSION,
+  type Cut,
+  type CutDeadLetter,
+  type CutMessage,
+} from "../../base/api/mesh/cut.ts";
+import { DEAD_LETTER_REASONS } from "../../base/api/mesh/dead-letter-reasons.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { membersAmong } from "../../base/coordination/topology/member-record.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
 import type { SentResource } from "../../mailbox/actor-resource.ts";
 import { operationTurnOf } from "../../mailbox/journal-entry.ts";
 import { countsOfHeld } from "../freeze/cut-counts.ts";

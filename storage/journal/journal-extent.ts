@@ -13,9 +13,9 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { MeshError } from "../../api/actor/errors.ts";
-import { errorText, parseJson } from "../../coordination/primitives/values.ts";
-import { readIfPresent, syncDirectory, syncFile } from "../../platform/files/atomic-write.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import { errorText, parseJson } from "../../base/coordination/primitives/values.ts";
+import { readIfPresent, syncDirectory, syncFile } from "../../base/platform/files/atomic-write.ts";
 import { JOURNAL_DIRECTORY } from "./journal-files.ts";
 import { type ReadJournal, segmentName } from "./journal-segments.ts";
 

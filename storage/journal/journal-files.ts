@@ -11,8 +11,8 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { MeshError } from "../../api/actor/errors.ts";
-import { replaceFile, syncDirectory, syncFile } from "../../platform/files/atomic-write.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import { replaceFile, syncDirectory, syncFile } from "../../base/platform/files/atomic-write.ts";
 
 /** The journal's subdirectory in a data directory. */
 export const JOURNAL_DIRECTORY = "journal";

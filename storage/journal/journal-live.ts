@@ -1,4 +1,4 @@
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import {
   type DeadMark,

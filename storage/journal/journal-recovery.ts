@@ -3,17 +3,17 @@ import { cutEventAt } from "../../actors/events/event-frame.ts";
 import { ownerStampAt } from "../../actors/messaging/owner-stamp.ts";
 import { epochCovering, resumedEpoch } from "../../actors/thread/epoch-ids.ts";
 import { StoreProgress } from "../../actors/thread/store-progress.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { Cut, CutEvent, CutMessage } from "../../api/mesh/cut.ts";
-import { decodeMember, isRecordSubject } from "../../coordination/topology/member-record.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { Cut, CutEvent, CutMessage } from "../../base/api/mesh/cut.ts";
+import { decodeMember, isRecordSubject } from "../../base/coordination/topology/member-record.ts";
 import {
   createTopology,
   isNamedRow,
   sizeInWords,
   topologySize,
-} from "../../coordination/topology/topology.ts";
-import { describeTreeChanges } from "../../coordination/topology/tree-changes.ts";
-import { canMove, hasSameRefs, needsMove } from "../../coordination/topology/tree-move.ts";
+} from "../../base/coordination/topology/topology.ts";
+import { describeTreeChanges } from "../../base/coordination/topology/tree-changes.ts";
+import { canMove, hasSameRefs, needsMove } from "../../base/coordination/topology/tree-move.ts";
 import { endOfEmbargo, isEmbargoed } from "../../mailbox/embargo.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";

@@ -1,4 +1,4 @@
-import { MeshError } from "../../api/actor/errors.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
 import {
   type JournalBatch,
   nextBatch,

@@ -1,11 +1,11 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { attempt } from "../../coordination/primitives/values.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
 import {
   createTopology,
   type TopologySize,
   topologySize,
-} from "../../coordination/topology/topology.ts";
+} from "../../base/coordination/topology/topology.ts";
 import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
 import { JOURNAL_DIRECTORY, openJournalFiles } from "./journal-files.ts";
 import { type RecoveredJournal, recoverJournal } from "./journal-recovery.ts";

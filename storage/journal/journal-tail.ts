@@ -1,3 +1,4 @@
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import {
   CopyState,
   EVERYTHING,
@@ -6,7 +7,6 @@ import {
   JOURNAL_COPY_STATE,
   JOURNAL_RETAINS,
 } from "../../mailbox/layout.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 import { type JournalFolder, type JournalReader, readNodeFile } from "./journal-files.ts";
 import { segmentName, segmentNumbers } from "./journal-segments.ts";
 import type { JournalWritten } from "./journal-worker.ts";

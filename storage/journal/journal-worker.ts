@@ -5,7 +5,8 @@ import { DiskTimes } from "../../actors/thread/disk-times.ts";
 import { journalControl, journalRing } from "../../actors/thread/journal-memory.ts";
 import type { JournalPlan } from "../../actors/thread/memory.ts";
 import { StoreProgress } from "../../actors/thread/store-progress.ts";
-import { createTopology } from "../../coordination/topology/topology.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
+import { systemClock } from "../../base/platform/clock.ts";
 import { lieDown, ringDoorbell, standUp } from "../../mailbox/doorbell.ts";
 import { controlOf, highestEpoch } from "../../mailbox/lanes.ts";
 import {
@@ -19,7 +20,6 @@ import {
   JOURNAL_ERRNO,
 } from "../../mailbox/layout.ts";
 import { ShapeTable } from "../../mailbox/values/shapes.ts";
-import { systemClock } from "../../platform/clock.ts";
 import { ExtentFile } from "./journal-extent.ts";
 import { openJournalFiles } from "./journal-files.ts";
 import { LiveEntries, type LiveParts } from "./journal-live.ts";

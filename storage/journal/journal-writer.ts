@@ -1,7 +1,7 @@
 import { isCopyBehind, journalDoubles } from "../../actors/thread/journal-memory.ts";
 import { RetryLock, releaseRetryLock, tryRetryLock } from "../../actors/thread/retry-lock.ts";
 import type { StoreProgress } from "../../actors/thread/store-progress.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SEGMENT_BYTES, segmentHeader } from "../../mailbox/journal-batch.ts";
 import {

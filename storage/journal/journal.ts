@@ -15,17 +15,31 @@ import {
 import type { JournalPlan, MeshPlan } from "../../actors/thread/memory.ts";
 import { RetryLock, releaseRetryLock } from "../../actors/thread/retry-lock.ts";
 import type { StoreProgress } from "../../actors/thread/store-progress.ts";
-import type { Behavior } from "../../api/actor/behavior.ts";
-import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
-import type { Log } from "../../api/actor/ports.ts";
-import type { Cut, CutDeadLetter, CutMessage } from "../../api/mesh/cut.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
-import type { Incident } from "../../api/services/incident-api.ts";
-import type { Journal, JournalRestored, JournalStatus } from "../../api/services/journal-api.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
-import { createTopology, topologySize } from "../../coordination/topology/topology.ts";
-import { hasSameNames, needsMove } from "../../coordination/topology/tree-move.ts";
-import type { RefTable } from "../../coordination/topology/tree-refs.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import { InvalidOptionError, MeshError, MeshStoppedError } from "../../base/api/actor/errors.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
+import type { Cut, CutDeadLetter, CutMessage } from "../../base/api/mesh/cut.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import type { Incident } from "../../base/api/services/incident-api.ts";
+import type {
+  Journal,
+  JournalRestored,
+  JournalStatus,
+} from "../../base/api/services/journal-api.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
+import { createTopology, topologySize } from "../../base/coordination/topology/topology.ts";
+import { hasSameNames, needsMove } from "../../base/coordination/topology/tree-move.ts";
+import type { RefTable } from "../../base/coordination/topology/tree-refs.ts";
+import { systemClock } from "../../base/platform/clock.ts";
+import { toDateMs } from "../../base/platform/dates.ts";
+import { JOURNAL_LOCK } from "../../base/platform/files/data-paths.ts";
+import { createScratchFile, scratchFile } from "../../base/platform/files/scratch-file.ts";
+import { storedBytes, WriteRate } from "../../base/platform/files/write-rate.ts";
+import { startMajorCollection } from "../../base/platform/heap.ts";
+import { type FolderLock, lockFolder } from "../../base/platform/locks/directory-lock.ts";
+import { codeUrl, loaderFlags } from "../../base/platform/package-files.ts";
+import { realPause, type Scheduler, systemLater } from "../../base/platform/scheduler.ts";
+import { onThreadMessage } from "../../base/platform/thread-messages.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import { endedEntry } from "../../mailbox/journal-entry.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
@@ -44,16 +58,6 @@ import {
   JournalState,
 } from "../../mailbox/layout.ts";
 import type { OverflowFile } from "../../mailbox/overflow-space.ts";
-import { systemClock } from "../../platform/clock.ts";
-import { toDateMs } from "../../platform/dates.ts";
-import { JOURNAL_LOCK } from "../../platform/files/data-paths.ts";
-import { createScratchFile, scratchFile } from "../../platform/files/scratch-file.ts";
-import { storedBytes, WriteRate } from "../../platform/files/write-rate.ts";
-import { startMajorCollection } from "../../platform/heap.ts";
-import { type FolderLock, lockFolder } from "../../platform/locks/directory-lock.ts";
-import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
-import { realPause, type Scheduler, systemLater } from "../../platform/scheduler.ts";
-import { onThreadMessage } from "../../platform/thread-messages.ts";
 import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
 import { topologyFrom } from "../freeze/cut-topology.ts";
 import { endLoadingRestore } from "../pending-restore.ts";
@@ -90,7 +94,7 @@ const MIN_RING_BYTES = 1024 * 1024;
 /** Ring space for each of a worker's agents, and at most for all: a cascade's states must not wait for a slow disk. */
 const RING_BYTES_AN_AGENT = 1024;
 const MAX_AGENTS_RING_BYTES = 32 * 1024 * 1024;
-/** The entries for all one-way calls of one action, which must fit at once: see `named/transaction.ts`. */
+/** The entries for all one-way calls of one action, which must fit at once: see `features/named/transaction.ts`. */
 const ACTION_SENDS_BYTES = 6.5 * 1024 * 1024;
 /** What the writer allocates is its index of live messages, which a larger young generation would only copy. */
 const WRITER_YOUNG_MIB = 6;

@@ -1,7 +1,7 @@
 /** Stored dead letters as journal entries: the message's frame, and a DEAD entry that refers to it. */
 
-import type { CutDeadLetter, CutMessage } from "../../api/mesh/cut.ts";
-import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
+import type { CutDeadLetter, CutMessage } from "../../base/api/mesh/cut.ts";
+import { DEAD_LETTER_REASONS } from "../../base/api/mesh/dead-letter-reasons.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import { writeHeader } from "../../mailbox/header.ts";
 import {

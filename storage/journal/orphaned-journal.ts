@@ -1,7 +1,7 @@
 import { type MovedEvent, movedEvent } from "../../actors/events/sector-events.ts";
 import type { SavedState } from "../../actors/thread/control-requests.ts";
-import type { CutDeadLetter, CutMessage } from "../../api/mesh/cut.ts";
-import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
+import type { CutDeadLetter, CutMessage } from "../../base/api/mesh/cut.ts";
+import { createTopology, type Topology } from "../../base/coordination/topology/topology.ts";
 import { FrameFlag, frameFlags } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import {

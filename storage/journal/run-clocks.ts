@@ -3,9 +3,9 @@
  * run that wrote it. So the RUN entry has the wall clock's offset from that clock, and is written again when the wall clock
  * is set. That also corrects the messages from before the step.
  */
-import type { Clock } from "../../api/actor/ports.ts";
+import type { Clock } from "../../base/api/actor/ports.ts";
+import { wallOffsetMs } from "../../base/platform/clock.ts";
 import { runOf } from "../../mailbox/journal-entry.ts";
-import { wallOffsetMs } from "../../platform/clock.ts";
 
 /** The part of a RUN entry about clocks. Both fields are absent while all offsets are 0. */
 export interface RunClocks {

@@ -1,12 +1,12 @@
 import { frameOfEvent } from "../../actors/events/event-frame.ts";
 import { type MeshPlan, openMessages } from "../../actors/thread/memory.ts";
-import type { Cut } from "../../api/mesh/cut.ts";
+import type { Cut } from "../../base/api/mesh/cut.ts";
 import {
   encodeRemoved,
   isRecordSubject,
   LAST_REF_SUBJECT,
-} from "../../coordination/topology/member-record.ts";
-import { createTopology } from "../../coordination/topology/topology.ts";
+} from "../../base/coordination/topology/member-record.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
 import { resourceIn, type SentResource } from "../../mailbox/actor-resource.ts";
 import { FrameFlag, frameFlags } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";

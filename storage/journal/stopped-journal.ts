@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import type { StoreProgress } from "../../actors/thread/store-progress.ts";
-import { MeshError } from "../../api/actor/errors.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
 import { doneEntry, endedEntry } from "../../mailbox/journal-entry.ts";
 import { JOURNAL_CONTROL_WORDS } from "../../mailbox/layout.ts";
 import { SEGMENT_BYTES } from "./journal.ts";

@@ -1,9 +1,9 @@
 import { HEADER_VERB } from "../../actors/thread/names.ts";
-import type { Cut, CutDeadLetter, CutMessage } from "../../api/mesh/cut.ts";
-import { agentOf, type Call, isCall } from "../../api/named/call.ts";
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { createTopology, isNamedRow } from "../../coordination/topology/topology.ts";
+import type { Cut, CutDeadLetter, CutMessage } from "../../base/api/mesh/cut.ts";
+import { agentOf, type Call, isCall } from "../../base/api/named/call.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { createTopology, isNamedRow } from "../../base/coordination/topology/topology.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 
 /** A call that a stopped mesh would deliver, or list as a dead letter, at its next start. */

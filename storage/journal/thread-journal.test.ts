@@ -3,8 +3,8 @@ import { describe, expect, test } from "vitest";
 import { journalBytes, journalControl, journalRing } from "../../actors/thread/journal-memory.ts";
 import { type JournalPlan, viewMemory } from "../../actors/thread/memory.ts";
 import { RetryLock, releaseRetryLock, tryRetryLock } from "../../actors/thread/retry-lock.ts";
-import type { Behavior } from "../../api/actor/behavior.ts";
-import { type Answer, ready } from "../../api/actor/result.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import { type Answer, ready } from "../../base/api/actor/result.ts";
 import {
   Count,
   EVERYTHING,

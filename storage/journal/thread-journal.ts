@@ -19,8 +19,8 @@ import {
   releaseRetryLock,
   tryRetryLock,
 } from "../../actors/thread/retry-lock.ts";
-import { MeshStoppedError } from "../../api/actor/errors.ts";
-import { type Receipt, WaitingReceipt } from "../../api/actor/receipt.ts";
+import { MeshStoppedError } from "../../base/api/actor/errors.ts";
+import { type Receipt, WaitingReceipt } from "../../base/api/actor/receipt.ts";
 import { copyBytes, type WordMemory } from "../../mailbox/copy.ts";
 import { FRAME_BYTES, FrameFlag, isMarkedTell } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";

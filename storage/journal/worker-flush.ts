@@ -2,7 +2,7 @@ import type { Checkpoints } from "../../actors/cell/checkpoints.ts";
 import type { FlushHooks } from "../../actors/hooks.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { needsCopy } from "../../actors/thread/journal-memory.ts";
-import { RECORD_SUBJECTS } from "../../coordination/topology/member-record.ts";
+import { RECORD_SUBJECTS } from "../../base/coordination/topology/member-record.ts";
 import { copyWords } from "../../mailbox/copy.ts";
 import { FRAME_BYTES, FrameFlag, isMarkedTell } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";

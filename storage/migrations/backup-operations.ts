@@ -1,8 +1,8 @@
 /** Backups whose snapshots still have operations. A restore drops them, and lists them for the operator. */
 
 import { type OperationFacts, operationIdOf } from "../../actors/sending/shared-payloads.ts";
-import type { Verb } from "../../api/actor/message.ts";
-import type { Cut } from "../../api/mesh/cut.ts";
+import type { Verb } from "../../base/api/actor/message.ts";
+import type { Cut } from "../../base/api/mesh/cut.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 
 /** An operation that waited or ran when the backup was taken. */

@@ -1,7 +1,7 @@
 /** The tables of the agents' SQLite file, and the steps from each of its formats to the next. */
 import { crc32 } from "node:zlib";
-import type { SqliteDatabase } from "../../platform/databases/sqlite.ts";
-import { StructureError } from "../../platform/databases/sqlite-damage.ts";
+import type { SqliteDatabase } from "../../base/platform/databases/sqlite.ts";
+import { StructureError } from "../../base/platform/databases/sqlite-damage.ts";
 
 /** The format that this release writes, in `PRAGMA user_version`. It is the first with checksums. */
 export const FORMAT = 3;

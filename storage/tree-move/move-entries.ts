@@ -1,6 +1,6 @@
 import { frameOfEvent } from "../../actors/events/event-frame.ts";
-import type { Cut, CutMessage } from "../../api/mesh/cut.ts";
-import { snapshotsOfMembers } from "../../coordination/topology/member-record.ts";
+import type { Cut, CutMessage } from "../../base/api/mesh/cut.ts";
+import { snapshotsOfMembers } from "../../base/coordination/topology/member-record.ts";
 import { closedEntry, doneEntry, endedEntry, openedEntry } from "../../mailbox/journal-entry.ts";
 import { recordOfRoutes } from "../../operations/orchestrator/operation-record.ts";
 import type { RecoveredJournal, StoredEvent } from "../journal/journal-recovery.ts";

@@ -1,10 +1,10 @@
 /** The operations that wait or catch up, in a changed tree. */
 
-import type { Cut } from "../../api/mesh/cut.ts";
-import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
-import { rowsOfPart } from "../../coordination/topology/tree.ts";
-import type { TreeMove } from "../../coordination/topology/tree-move.ts";
+import type { Cut } from "../../base/api/mesh/cut.ts";
+import { addressOf, indexOfAddress } from "../../base/coordination/topology/address.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
+import { rowsOfPart } from "../../base/coordination/topology/tree.ts";
+import type { TreeMove } from "../../base/coordination/topology/tree-move.ts";
 import {
   type AgendaItem,
   type AgendaRecord,

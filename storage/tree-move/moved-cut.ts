@@ -3,14 +3,14 @@
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { senderNameOf } from "../../actors/thread/message-id.ts";
 import { sectorOfName } from "../../actors/thread/names.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { Cut, CutDeadLetter, CutMessage, CutSnapshot } from "../../api/mesh/cut.ts";
-import type { TreeChanges } from "../../api/mesh/tree.ts";
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { listAgents } from "../../coordination/topology/address.ts";
-import { NO_MEMBER_REF } from "../../coordination/topology/member-record.ts";
-import { topologyWithMembers } from "../../coordination/topology/stored-members.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { Cut, CutDeadLetter, CutMessage, CutSnapshot } from "../../base/api/mesh/cut.ts";
+import type { TreeChanges } from "../../base/api/mesh/tree.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { listAgents } from "../../base/coordination/topology/address.ts";
+import { NO_MEMBER_REF } from "../../base/coordination/topology/member-record.ts";
+import { topologyWithMembers } from "../../base/coordination/topology/stored-members.ts";
 import {
   coordinatorOf,
   isNamedRow,
@@ -18,9 +18,9 @@ import {
   namedRowsOf,
   type Topology,
   topologySize,
-} from "../../coordination/topology/topology.ts";
-import { hasAgentAt, roleAt } from "../../coordination/topology/tree.ts";
-import { describeTreeChanges } from "../../coordination/topology/tree-changes.ts";
+} from "../../base/coordination/topology/topology.ts";
+import { hasAgentAt, roleAt } from "../../base/coordination/topology/tree.ts";
+import { describeTreeChanges } from "../../base/coordination/topology/tree-changes.ts";
 import {
   isRemoved,
   likelyRename,
@@ -28,8 +28,8 @@ import {
   refsAfter,
   removalsOf,
   type TreeMove,
-} from "../../coordination/topology/tree-move.ts";
-import { formerSender } from "../../coordination/topology/tree-refs.ts";
+} from "../../base/coordination/topology/tree-move.ts";
+import { formerSender } from "../../base/coordination/topology/tree-refs.ts";
 import type { SentResource } from "../../mailbox/actor-resource.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { countsOfHeld } from "../freeze/cut-counts.ts";

@@ -1,11 +1,11 @@
 /** Gives waiting events and their dead letters the names that their agents have in a changed tree. */
 import type { FailedEvent } from "../../actors/inspection/event-letters.ts";
-import type { Cut, CutDeadLetter, CutEvent } from "../../api/mesh/cut.ts";
-import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
-import { sectorOf } from "../../coordination/topology/topology.ts";
-import type { TreeMove } from "../../coordination/topology/tree-move.ts";
+import type { Cut, CutDeadLetter, CutEvent } from "../../base/api/mesh/cut.ts";
+import type { EmittedEvent } from "../../base/api/mesh/mesh-events.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { addressOf, indexOfAddress } from "../../base/coordination/topology/address.ts";
+import { sectorOf } from "../../base/coordination/topology/topology.ts";
+import type { TreeMove } from "../../base/coordination/topology/tree-move.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 
 /**

@@ -1,11 +1,15 @@
 /** The routes and safeguards of a mesh snapshot in a changed tree. Those of a place must not pass to its next agent. */
 
-import type { Cut, CutRegistry } from "../../api/mesh/cut.ts";
-import { QUARANTINED, STOPPED, statesAtStart } from "../../coordination/registry/agent-state.ts";
-import { FLAG_UNRESTORED } from "../../coordination/registry/registry.ts";
-import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
-import { kindOf } from "../../coordination/topology/topology.ts";
-import type { TreeMove } from "../../coordination/topology/tree-move.ts";
+import type { Cut, CutRegistry } from "../../base/api/mesh/cut.ts";
+import {
+  QUARANTINED,
+  STOPPED,
+  statesAtStart,
+} from "../../base/coordination/registry/agent-state.ts";
+import { FLAG_UNRESTORED } from "../../base/coordination/registry/registry.ts";
+import { addressOf, indexOfAddress } from "../../base/coordination/topology/address.ts";
+import { kindOf } from "../../base/coordination/topology/topology.ts";
+import type { TreeMove } from "../../base/coordination/topology/tree-move.ts";
 import type { StoredThreats } from "../../supervisors/safeguards/threats-file.ts";
 
 /** The open threats of a data directory, under their agents' new names. Those of removed agents end. */

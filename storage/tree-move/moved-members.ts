@@ -1,12 +1,12 @@
 /** The members of a mesh snapshot in a changed tree. */
-import type { Cut, CutDeadLetter, CutMessage } from "../../api/mesh/cut.ts";
+import type { Cut, CutDeadLetter, CutMessage } from "../../base/api/mesh/cut.ts";
 import {
   decodeMember,
   encodeMember,
   type Member,
   type MemberRecords,
-} from "../../coordination/topology/member-record.ts";
-import { bindMembers, lastMemberRefOf } from "../../coordination/topology/stored-members.ts";
+} from "../../base/coordination/topology/member-record.ts";
+import { bindMembers, lastMemberRefOf } from "../../base/coordination/topology/stored-members.ts";
 import {
   clusterKeyOf,
   declaredRowsOf,
@@ -15,9 +15,9 @@ import {
   isLiveRow,
   type PlacedTree,
   roleAt,
-} from "../../coordination/topology/tree.ts";
-import type { TreeMove } from "../../coordination/topology/tree-move.ts";
-import { toUserRef } from "../../coordination/topology/tree-refs.ts";
+} from "../../base/coordination/topology/tree.ts";
+import type { TreeMove } from "../../base/coordination/topology/tree-move.ts";
+import { toUserRef } from "../../base/coordination/topology/tree-refs.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 
 const NO_ARGS = new Uint8Array(0);

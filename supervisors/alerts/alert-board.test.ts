@@ -1,6 +1,6 @@
 // The grouping and the retries of alerts, on a virtual clock.
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { systemLater as later } from "../../platform/scheduler.ts";
+import { systemLater as later } from "../../base/platform/scheduler.ts";
 import { AlertBoard } from "./alert-board.ts";
 import { AlertChannel } from "./alert-channel.ts";
 import { alertBody } from "./alert-formats.ts";

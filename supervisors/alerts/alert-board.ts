@@ -1,14 +1,14 @@
-import type { Clock, Log } from "../../api/actor/ports.ts";
+import type { Clock, Log } from "../../base/api/actor/ports.ts";
 import type {
   Alert,
   AlertCheck,
   AlertFinding,
   Alerts,
   WebhookStatus,
-} from "../../api/services/alert-api.ts";
-import { wallNowMs } from "../../platform/clock.ts";
-import { withinMs } from "../../platform/promises.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
+} from "../../base/api/services/alert-api.ts";
+import { wallNowMs } from "../../base/platform/clock.ts";
+import { withinMs } from "../../base/platform/promises.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import type { AlertChannel } from "./alert-channel.ts";
 
 /** The time between two rounds of the checks, ms. */

@@ -1,7 +1,7 @@
-import type { Log } from "../../api/actor/ports.ts";
-import type { Alert, WebhookStatus } from "../../api/services/alert-api.ts";
-import { type BackOff, backOffMs } from "../../platform/back-off.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
+import type { Alert, WebhookStatus } from "../../base/api/services/alert-api.ts";
+import { type BackOff, backOffMs } from "../../base/platform/back-off.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 
 /** The least time between two messages to one webhook, ms. */
 const MIN_MESSAGE_GAP_MS = 10_000;

@@ -1,5 +1,5 @@
 /** The body that each receiver of alerts expects. */
-import type { Alert, AlertWebhook } from "../../api/services/alert-api.ts";
+import type { Alert, AlertWebhook } from "../../base/api/services/alert-api.ts";
 import { alertMessage } from "./alert-message.ts";
 
 /** See `AlertWebhook.format`. */

@@ -1,5 +1,5 @@
 /** The message that a webhook gets. */
-import type { Alert } from "../../api/services/alert-api.ts";
+import type { Alert } from "../../base/api/services/alert-api.ts";
 
 /** Alerts that get a line each. Further ones are only named. */
 const MAX_LINES = 8;

@@ -1,18 +1,18 @@
 import { randomBytes } from "node:crypto";
 import type { Incidents } from "../../actors/inspection/incidents.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { Log } from "../../api/actor/ports.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
 import {
   type ConflictLog,
   forwardingLog,
   promised,
   type RecordedOperation,
-} from "../../api/services/conflict-log.ts";
-import type { AuditStore, StoreStatus } from "../../api/services/store-api.ts";
-import type { OperationEntry } from "../../coordination/conflicts/conflict-entry.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
+} from "../../base/api/services/conflict-log.ts";
+import type { AuditStore, StoreStatus } from "../../base/api/services/store-api.ts";
+import type { OperationEntry } from "../../base/coordination/conflicts/conflict-entry.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import { ConflictParties } from "./conflict-parties.ts";
 import { ConflictRecorder } from "./conflict-recorder.ts";
 import { ConflictReviews } from "./conflict-reviews.ts";

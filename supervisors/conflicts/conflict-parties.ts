@@ -1,14 +1,14 @@
-import type { ConflictRecord } from "../../coordination/conflicts/conflict-entry.ts";
-import { setNewest } from "../../coordination/primitives/bounded-map.ts";
+import type { ConflictRecord } from "../../base/coordination/conflicts/conflict-entry.ts";
+import { setNewest } from "../../base/coordination/primitives/bounded-map.ts";
 import {
   isGoneAddress,
   isVacantPlace,
   type PlaceDepartures,
   type PlaceView,
-} from "../../coordination/registry/place-departures.ts";
-import { indexOfAddress } from "../../coordination/topology/address.ts";
-import { NO_MEMBER_REF } from "../../coordination/topology/member-record.ts";
-import { memberRefIn, toUserRef } from "../../coordination/topology/tree-refs.ts";
+} from "../../base/coordination/registry/place-departures.ts";
+import { indexOfAddress } from "../../base/coordination/topology/address.ts";
+import { NO_MEMBER_REF } from "../../base/coordination/topology/member-record.ts";
+import { memberRefIn, toUserRef } from "../../base/coordination/topology/tree-refs.ts";
 
 /** Conflicts whose place among the departures is remembered. An older one counts as before all of them. */
 const MAX_CONFLICTS = 10_000;

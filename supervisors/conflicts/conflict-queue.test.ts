@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { ConflictRecord } from "../../coordination/conflicts/conflict-entry.ts";
+import type { ConflictRecord } from "../../base/coordination/conflicts/conflict-entry.ts";
 import { recordOf } from "../../test/support/conflict-log-contract.ts";
 import { ConflictQueue, MAX_QUEUED } from "./conflict-queue.ts";
 

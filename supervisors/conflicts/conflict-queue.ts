@@ -1,4 +1,4 @@
-import type { ConflictRecord } from "../../coordination/conflicts/conflict-entry.ts";
+import type { ConflictRecord } from "../../base/coordination/conflicts/conflict-entry.ts";
 
 /** Maximum conflicts queued for a strategy. Any others wait in the log. */
 export const MAX_QUEUED = 10_000;

@@ -1,7 +1,7 @@
 import { assert, describe, test } from "vitest";
-import { MeshError } from "../../api/actor/errors.ts";
-import { type Append, type ConflictLog, promised } from "../../api/services/conflict-log.ts";
-import { systemLater } from "../../platform/scheduler.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import { type Append, type ConflictLog, promised } from "../../base/api/services/conflict-log.ts";
+import { systemLater } from "../../base/platform/scheduler.ts";
 import { conflict } from "../../test/support/conflict-log-contract.ts";
 import { until } from "../../test/support/mesh.ts";
 import { ConflictRecorder } from "./conflict-recorder.ts";

@@ -1,9 +1,9 @@
-import { MeshError } from "../../api/actor/errors.ts";
-import type { Append, ConflictLog, HeldSums } from "../../api/services/conflict-log.ts";
-import { whyUnwritable, writeValue } from "../../coordination/conflicts/written-value.ts";
-import { backOffMs } from "../../platform/back-off.ts";
-import { pauseOn } from "../../platform/promises.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { Append, ConflictLog, HeldSums } from "../../base/api/services/conflict-log.ts";
+import { whyUnwritable, writeValue } from "../../base/coordination/conflicts/written-value.ts";
+import { backOffMs } from "../../base/platform/back-off.ts";
+import { pauseOn } from "../../base/platform/promises.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import { recordableEntry } from "./recordable.ts";
 
 /** Maximum entries waiting to be written. */

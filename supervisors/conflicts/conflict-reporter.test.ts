@@ -1,5 +1,5 @@
 import { assert, describe, test } from "vitest";
-import { conflict } from "../../api/actor/result.ts";
+import { conflict } from "../../base/api/actor/result.ts";
 import { twoThreads } from "../../test/support/two-threads.ts";
 
 const detail = { type: "DATA_CONTRADICTION", expected: 1 } as const;

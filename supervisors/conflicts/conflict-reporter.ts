@@ -4,7 +4,7 @@ import type { Outbox } from "../../actors/sending/outbox.ts";
 import type { SharedPayloads } from "../../actors/sending/shared-payloads.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { causationIdOf } from "../../actors/thread/message-id.ts";
-import type { ConflictDetail } from "../../api/actor/result.ts";
+import type { ConflictDetail } from "../../base/api/actor/result.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";

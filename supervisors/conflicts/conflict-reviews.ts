@@ -1,6 +1,9 @@
-import type { InboxItem } from "../../api/services/conflict-api.ts";
-import type { Conflict, ConflictLog } from "../../api/services/conflict-log.ts";
-import type { ConflictRecord, Resolution } from "../../coordination/conflicts/conflict-entry.ts";
+import type { InboxItem } from "../../base/api/services/conflict-api.ts";
+import type { Conflict, ConflictLog } from "../../base/api/services/conflict-log.ts";
+import type {
+  ConflictRecord,
+  Resolution,
+} from "../../base/coordination/conflicts/conflict-entry.ts";
 import type { QuestionInbox } from "./human-inbox.ts";
 import type { Finding } from "./strategies/conflict-resolver.ts";
 

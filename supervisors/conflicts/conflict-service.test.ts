@@ -1,10 +1,10 @@
 import { assert, describe, test } from "vitest";
 import { Incidents } from "../../actors/inspection/incidents.ts";
-import type { Log } from "../../api/actor/ports.ts";
-import { ACCEPTED } from "../../api/actor/receipt.ts";
-import { type ConflictLog, promised } from "../../api/services/conflict-log.ts";
-import { createTopology } from "../../coordination/topology/topology.ts";
-import { systemLater } from "../../platform/scheduler.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
+import { ACCEPTED } from "../../base/api/actor/receipt.ts";
+import { type ConflictLog, promised } from "../../base/api/services/conflict-log.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
+import { systemLater } from "../../base/platform/scheduler.ts";
 import { conflict, resolved } from "../../test/support/conflict-log-contract.ts";
 import { until } from "../../test/support/mesh.ts";
 import { MAX_QUEUED } from "./conflict-queue.ts";

@@ -1,7 +1,7 @@
 import { isOutside, messageIdOf } from "../../actors/thread/message-id.ts";
-import type { Priority } from "../../api/actor/context.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import { Listeners } from "../../api/mesh/listeners.ts";
+import type { Priority } from "../../base/api/actor/context.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import { Listeners } from "../../base/api/mesh/listeners.ts";
 import {
   type ConflictCounts,
   type ConflictEvents,
@@ -9,14 +9,14 @@ import {
   decidingComment,
   type InboxItem,
   type ResolveOptions,
-} from "../../api/services/conflict-api.ts";
+} from "../../base/api/services/conflict-api.ts";
 import type {
   Conflict,
   ConflictFilter,
   ConflictHistory,
   LogExpectation,
   Verification,
-} from "../../api/services/conflict-log.ts";
+} from "../../base/api/services/conflict-log.ts";
 import {
   conflictPriority,
   dueMs,
@@ -25,12 +25,19 @@ import {
   SECTOR_PRIORITY,
   STRATEGIES,
   suggestStrategy,
-} from "../../coordination/conflicts/conflict.ts";
-import type { ConflictRecord, Resolution } from "../../coordination/conflicts/conflict-entry.ts";
-import { readValue, writeValue } from "../../coordination/conflicts/written-value.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { addressOf, indexOfAddress, sectorAddress } from "../../coordination/topology/address.ts";
-import { kindOf, sectorOf, type Topology } from "../../coordination/topology/topology.ts";
+} from "../../base/coordination/conflicts/conflict.ts";
+import type {
+  ConflictRecord,
+  Resolution,
+} from "../../base/coordination/conflicts/conflict-entry.ts";
+import { readValue, writeValue } from "../../base/coordination/conflicts/written-value.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import {
+  addressOf,
+  indexOfAddress,
+  sectorAddress,
+} from "../../base/coordination/topology/address.ts";
+import { kindOf, sectorOf, type Topology } from "../../base/coordination/topology/topology.ts";
 import type { ConflictPorts } from "./conflict-facade.ts";
 import type { ConflictParties } from "./conflict-parties.ts";
 import { ConflictQueue, MAX_QUEUED } from "./conflict-queue.ts";

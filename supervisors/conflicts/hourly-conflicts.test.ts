@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
-import type { Log } from "../../api/actor/ports.ts";
-import type { ConflictMinute } from "../../api/services/conflict-log.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
+import type { ConflictMinute } from "../../base/api/services/conflict-log.ts";
 import { HourlyConflicts } from "./hourly-conflicts.ts";
 
 async function open(stored: readonly ConflictMinute[]) {

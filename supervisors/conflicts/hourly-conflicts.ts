@@ -1,5 +1,5 @@
-import type { Log } from "../../api/actor/ports.ts";
-import type { ConflictLog, ConflictMinute } from "../../api/services/conflict-log.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
+import type { ConflictLog, ConflictMinute } from "../../base/api/services/conflict-log.ts";
 
 const HOUR_MS = 3_600_000;
 /** Limits of the pause between two reads of a shared log, ms. */

@@ -1,6 +1,6 @@
 import { assert, describe, test } from "vitest";
-import { promised } from "../../api/services/conflict-log.ts";
-import { systemLater } from "../../platform/scheduler.ts";
+import { promised } from "../../base/api/services/conflict-log.ts";
+import { systemLater } from "../../base/platform/scheduler.ts";
 import { ConflictRecorder } from "./conflict-recorder.ts";
 import { QuestionInbox } from "./human-inbox.ts";
 import { MemoryLog } from "./store/memory-log.ts";

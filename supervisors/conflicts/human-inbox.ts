@@ -1,14 +1,18 @@
-import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
-import { Listeners } from "../../api/mesh/listeners.ts";
+import { InvalidOptionError, MeshError } from "../../base/api/actor/errors.ts";
+import { Listeners } from "../../base/api/mesh/listeners.ts";
 import type {
   Decision,
   HumanInbox,
   InboxEvents,
   InboxItem,
   Question,
-} from "../../api/services/conflict-api.ts";
-import type { ConflictLog, InboxSelection, InboxWriters } from "../../api/services/conflict-log.ts";
-import type { InboxNote } from "../../coordination/conflicts/conflict-entry.ts";
+} from "../../base/api/services/conflict-api.ts";
+import type {
+  ConflictLog,
+  InboxSelection,
+  InboxWriters,
+} from "../../base/api/services/conflict-log.ts";
+import type { InboxNote } from "../../base/coordination/conflicts/conflict-entry.ts";
 import type { ConflictRecorder } from "./conflict-recorder.ts";
 
 /** Maximum open items. */

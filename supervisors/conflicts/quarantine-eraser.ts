@@ -1,5 +1,5 @@
-import type { Append, ConflictLog, Held } from "../../api/services/conflict-log.ts";
-import type { QuarantineNote } from "../../coordination/conflicts/conflict-entry.ts";
+import type { Append, ConflictLog, Held } from "../../base/api/services/conflict-log.ts";
+import type { QuarantineNote } from "../../base/coordination/conflicts/conflict-entry.ts";
 
 /** Erases the quarantined data of the agents that `isErased` accepts, and resolves to what it has erased. */
 export type EraseQuarantined = (

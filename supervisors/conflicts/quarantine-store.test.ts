@@ -1,8 +1,8 @@
 import { assert, test } from "vitest";
-import { MeshError } from "../../api/actor/errors.ts";
-import { ACCEPTED } from "../../api/actor/receipt.ts";
-import { type ConflictLog, promised } from "../../api/services/conflict-log.ts";
-import { systemLater } from "../../platform/scheduler.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import { ACCEPTED } from "../../base/api/actor/receipt.ts";
+import { type ConflictLog, promised } from "../../base/api/services/conflict-log.ts";
+import { systemLater } from "../../base/platform/scheduler.ts";
 import { recordOf, resolved } from "../../test/support/conflict-log-contract.ts";
 import { until } from "../../test/support/mesh.ts";
 import { ConflictRecorder } from "./conflict-recorder.ts";

@@ -1,20 +1,20 @@
 import { randomBytes } from "node:crypto";
-import type { Priority } from "../../api/actor/context.ts";
-import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
-import type { Receipt } from "../../api/actor/receipt.ts";
-import type { ConflictDetail } from "../../api/actor/result.ts";
+import type { Priority } from "../../base/api/actor/context.ts";
+import { MeshError, UnknownActorError } from "../../base/api/actor/errors.ts";
+import type { Receipt } from "../../base/api/actor/receipt.ts";
+import type { ConflictDetail } from "../../base/api/actor/result.ts";
 import type {
   Quarantine,
   QuarantinedData,
   QuarantinedItem,
   Release,
-} from "../../api/services/conflict-api.ts";
-import type { QuarantineNote } from "../../coordination/conflicts/conflict-entry.ts";
+} from "../../base/api/services/conflict-api.ts";
+import type { QuarantineNote } from "../../base/coordination/conflicts/conflict-entry.ts";
 import {
   readValue,
   whyUnwritable,
   writeValue,
-} from "../../coordination/conflicts/written-value.ts";
+} from "../../base/coordination/conflicts/written-value.ts";
 import type { ConflictOrigin, ConflictParties } from "./conflict-parties.ts";
 import type { InboxPorts } from "./human-inbox.ts";
 import { type EraseQuarantined, quarantineEraser } from "./quarantine-eraser.ts";

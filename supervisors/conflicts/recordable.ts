@@ -1,9 +1,9 @@
 /** Makes agent-supplied values safe for the log, so that one unwritable entry cannot block the others. */
 
-import type { ConflictDetail } from "../../coordination/conflicts/conflict.ts";
-import type { LogEntry } from "../../coordination/conflicts/conflict-entry.ts";
-import { whyUnwritable } from "../../coordination/conflicts/written-value.ts";
-import { defined } from "../../coordination/primitives/values.ts";
+import type { ConflictDetail } from "../../base/coordination/conflicts/conflict.ts";
+import type { LogEntry } from "../../base/coordination/conflicts/conflict-entry.ts";
+import { whyUnwritable } from "../../base/coordination/conflicts/written-value.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 
 /** Nesting levels of an entry around a value in its record or resolution. */
 const AROUND = 2;

@@ -3,20 +3,24 @@ import type { StatusReader } from "../../actors/inspection/status.ts";
 import { REQUEST_MS } from "../../actors/messaging/control-sender.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { InspectReply } from "../../actors/thread/control-requests.ts";
-import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
-import type { Inspection } from "../../api/mesh/inspection-api.ts";
-import type { BrowsedPage, BrowseQuery } from "../../api/named/browse.ts";
-import type { HealOptions, HealResult } from "../../api/services/heal-api.ts";
-import { BY_OPERATOR, type Incident } from "../../api/services/incident-api.ts";
-import type { RestartOptions, RestartResult } from "../../api/services/restart-api.ts";
-import type { CoordinatorReport, LeadReport, Roles } from "../../api/services/roles-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
-import type { CapabilityTable } from "../../coordination/registry/capability.ts";
-import { addressOf, expectedAgent, indexOfAddress } from "../../coordination/topology/address.ts";
-import { clusterOf, sectorOf, type Topology } from "../../coordination/topology/topology.ts";
+import { InvalidOptionError, MeshError, UnknownActorError } from "../../base/api/actor/errors.ts";
+import type { Inspection } from "../../base/api/mesh/inspection-api.ts";
+import type { BrowsedPage, BrowseQuery } from "../../base/api/named/browse.ts";
+import type { HealOptions, HealResult } from "../../base/api/services/heal-api.ts";
+import { BY_OPERATOR, type Incident } from "../../base/api/services/incident-api.ts";
+import type { RestartOptions, RestartResult } from "../../base/api/services/restart-api.ts";
+import type { CoordinatorReport, LeadReport, Roles } from "../../base/api/services/roles-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { VACANT_SLOT } from "../../base/coordination/registry/agent-state.ts";
+import type { CapabilityTable } from "../../base/coordination/registry/capability.ts";
+import {
+  addressOf,
+  expectedAgent,
+  indexOfAddress,
+} from "../../base/coordination/topology/address.ts";
+import { clusterOf, sectorOf, type Topology } from "../../base/coordination/topology/topology.ts";
+import { SerialTasks } from "../../base/platform/promises.ts";
 import { selectRange } from "../../operations/orchestrator/selection.ts";
-import { SerialTasks } from "../../platform/promises.ts";
 import { meshRoles } from "../mesh-roles.ts";
 import type { RestartReply } from "../operator-restarts.ts";
 import { policyOf } from "../policies.ts";

@@ -1,10 +1,14 @@
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { SharedContext } from "../../actors/thread/control-requests.ts";
-import { ACTIVE } from "../../coordination/registry/agent-state.ts";
-import { addressOf, clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
-import { clusterOf, sectorOf, type Topology } from "../../coordination/topology/topology.ts";
-import { roleAt } from "../../coordination/topology/tree.ts";
+import { ACTIVE } from "../../base/coordination/registry/agent-state.ts";
+import {
+  addressOf,
+  clusterAddress,
+  sectorAddress,
+} from "../../base/coordination/topology/address.ts";
+import { clusterOf, sectorOf, type Topology } from "../../base/coordination/topology/topology.ts";
+import { roleAt } from "../../base/coordination/topology/tree.ts";
 import type { NoContext } from "./repair-handler.ts";
 
 /** Donors to ask before giving up. */

@@ -3,19 +3,19 @@ import { addressIn, isName, rowIn } from "../../actors/thread/addresses.ts";
 import { childRows } from "../../actors/thread/census.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
-import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
-import type { DeadLetters } from "../../api/mesh/dead-letter-api.ts";
-import type { WorkerStatus } from "../../api/mesh/status-api.ts";
-import { keyOfName, kindOfName } from "../../api/named/name.ts";
-import type { HealFinding } from "../../api/services/heal-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { downReason } from "../../coordination/registry/agent-health.ts";
+import { MeshError, UnknownActorError } from "../../base/api/actor/errors.ts";
+import type { DeadLetters } from "../../base/api/mesh/dead-letter-api.ts";
+import type { WorkerStatus } from "../../base/api/mesh/status-api.ts";
+import { keyOfName, kindOfName } from "../../base/api/named/name.ts";
+import type { HealFinding } from "../../base/api/services/heal-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { downReason } from "../../base/coordination/registry/agent-health.ts";
 import {
   isUp,
   QUARANTINED,
   STOPPED,
   VACANT_SLOT,
-} from "../../coordination/registry/agent-state.ts";
+} from "../../base/coordination/registry/agent-state.ts";
 import {
   addressOf,
   clusterAddress,
@@ -24,10 +24,10 @@ import {
   isTreeSelection,
   sectorAddress,
   withoutTreeName,
-} from "../../coordination/topology/address.ts";
-import { splitAtClusters } from "../../coordination/topology/growth-plan.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
-import { clusterOf, sectorOf } from "../../coordination/topology/topology.ts";
+} from "../../base/coordination/topology/address.ts";
+import { splitAtClusters } from "../../base/coordination/topology/growth-plan.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
+import { clusterOf, sectorOf } from "../../base/coordination/topology/topology.ts";
 import { type AgentRange, selectRange } from "../../operations/orchestrator/selection.ts";
 import type { MeshCircuits } from "../safeguards/circuits.ts";
 

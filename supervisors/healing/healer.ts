@@ -1,13 +1,13 @@
 import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
-import type { HealOptions, HealResult } from "../../api/services/heal-api.ts";
-import { clusterAddress, withoutTreeName } from "../../coordination/topology/address.ts";
-import { clusterOf } from "../../coordination/topology/topology.ts";
-import { roleAt } from "../../coordination/topology/tree.ts";
+import type { HealOptions, HealResult } from "../../base/api/services/heal-api.ts";
+import { clusterAddress, withoutTreeName } from "../../base/coordination/topology/address.ts";
+import { clusterOf } from "../../base/coordination/topology/topology.ts";
+import { roleAt } from "../../base/coordination/topology/tree.ts";
+import { realPause } from "../../base/platform/scheduler.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
 import { type AgentRange, selectRange } from "../../operations/orchestrator/selection.ts";
-import { realPause } from "../../platform/scheduler.ts";
 import type { WorkerHost } from "../worker-host.ts";
 import { contextDonors, type Loan } from "./context-donors.ts";
 import {

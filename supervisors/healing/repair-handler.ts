@@ -5,8 +5,13 @@ import type { CellTable } from "../../actors/cell/cell-table.ts";
 import type { ReplyRouter } from "../../actors/messaging/reply-router.ts";
 import { digestOf } from "../../actors/sending/shared-payloads.ts";
 import type { HealRequest, SharedContext } from "../../actors/thread/control-requests.ts";
-import { ACTIVE, isUp, QUARANTINED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
-import { clusterOf } from "../../coordination/topology/topology.ts";
+import {
+  ACTIVE,
+  isUp,
+  QUARANTINED,
+  VACANT_SLOT,
+} from "../../base/coordination/registry/agent-state.ts";
+import { clusterOf } from "../../base/coordination/topology/topology.ts";
 import type { OperatorRestartsParts } from "../operator-restarts.ts";
 
 /** Why no context can be shared: the agent has none right now, or its module does not support it. */

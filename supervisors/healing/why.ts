@@ -1,18 +1,18 @@
 import type { StatusReader } from "../../actors/inspection/status.ts";
 import { waitChainOf } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { UnknownActorError } from "../../api/actor/errors.ts";
-import type { Why } from "../../api/services/why-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { operationalState } from "../../coordination/registry/agent-state.ts";
-import { PRESENT, reportedState } from "../../coordination/registry/presence.ts";
-import { indexOfAddress } from "../../coordination/topology/address.ts";
-import { impedanceClassName } from "../../coordination/topology/impedance-class.ts";
-import { kindOf } from "../../coordination/topology/topology.ts";
+import { UnknownActorError } from "../../base/api/actor/errors.ts";
+import type { Why } from "../../base/api/services/why-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { operationalState } from "../../base/coordination/registry/agent-state.ts";
+import { PRESENT, reportedState } from "../../base/coordination/registry/presence.ts";
+import { indexOfAddress } from "../../base/coordination/topology/address.ts";
+import { impedanceClassName } from "../../base/coordination/topology/impedance-class.ts";
+import { kindOf } from "../../base/coordination/topology/topology.ts";
+import { toDateMs } from "../../base/platform/dates.ts";
+import { stackOfThread } from "../../base/platform/worker-stack.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_THREAD_ID } from "../../mailbox/layout.ts";
-import { toDateMs } from "../../platform/dates.ts";
-import { stackOfThread } from "../../platform/worker-stack.ts";
 import type { AdminActions } from "./admin-actions.ts";
 
 /**

@@ -1,5 +1,5 @@
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import { Fifo } from "../../mailbox/fifo.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 
 /** Maximum calls that run at once. More would only wait for the disk, and each takes several kB until it ends. */
 const MAX_RUNNING = 128;

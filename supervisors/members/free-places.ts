@@ -1,7 +1,7 @@
 import type { ThreadView } from "../../actors/thread/memory.ts";
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
-import { agentsOfCluster, clusterOf, leadOf } from "../../coordination/topology/topology.ts";
-import { type PlacedTree, roleAt, rowsOfRoleIn } from "../../coordination/topology/tree.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
+import { agentsOfCluster, clusterOf, leadOf } from "../../base/coordination/topology/topology.ts";
+import { type PlacedTree, roleAt, rowsOfRoleIn } from "../../base/coordination/topology/tree.ts";
 import { Fifo } from "../../mailbox/fifo.ts";
 
 /** A live group, or a live role in one cluster. */

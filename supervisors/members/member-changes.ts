@@ -1,16 +1,16 @@
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { MemberReply, Request } from "../../actors/thread/control-requests.ts";
-import { type ErrorDetails, reviveError } from "../../api/actor/error-details.ts";
-import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
-import { isOver } from "../../coordination/registry/agent-state.ts";
-import { NO_MEMBER_REF } from "../../coordination/topology/member-record.ts";
-import type { MemberTable } from "../../coordination/topology/member-table.ts";
-import { agentsOfCluster, clusterOf } from "../../coordination/topology/topology.ts";
-import { declaredRowsOf, type PlacedTree } from "../../coordination/topology/tree.ts";
-import { MAX_MEMBER_REF } from "../../coordination/topology/tree-refs.ts";
-import { pauseOn } from "../../platform/promises.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
+import { type ErrorDetails, reviveError } from "../../base/api/actor/error-details.ts";
+import { MeshError, MeshStoppedError } from "../../base/api/actor/errors.ts";
+import { isOver } from "../../base/coordination/registry/agent-state.ts";
+import { NO_MEMBER_REF } from "../../base/coordination/topology/member-record.ts";
+import type { MemberTable } from "../../base/coordination/topology/member-table.ts";
+import { agentsOfCluster, clusterOf } from "../../base/coordination/topology/topology.ts";
+import { declaredRowsOf, type PlacedTree } from "../../base/coordination/topology/tree.ts";
+import { MAX_MEMBER_REF } from "../../base/coordination/topology/tree-refs.ts";
+import { pauseOn } from "../../base/platform/promises.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import type { Population } from "../scaling/population.ts";
 import type { FreePlaces } from "./free-places.ts";
 

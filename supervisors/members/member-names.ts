@@ -1,11 +1,11 @@
 /** Checks the names that `mesh.add` and `mesh.remove` are given. */
 
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import { checkKey } from "../../api/mesh/key.ts";
-import { listAgents } from "../../coordination/topology/address.ts";
-import { couldBeMember } from "../../coordination/topology/live-names.ts";
-import { clusterOf, type Topology } from "../../coordination/topology/topology.ts";
-import { isLiveCluster, type PlacedTree, roleAt } from "../../coordination/topology/tree.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import { checkKey } from "../../base/api/mesh/key.ts";
+import { listAgents } from "../../base/coordination/topology/address.ts";
+import { couldBeMember } from "../../base/coordination/topology/live-names.ts";
+import { clusterOf, type Topology } from "../../base/coordination/topology/topology.ts";
+import { isLiveCluster, type PlacedTree, roleAt } from "../../base/coordination/topology/tree.ts";
 import type { LivePart } from "./free-places.ts";
 
 /** With a number, these roles would read as addresses. */

@@ -1,24 +1,28 @@
 import { isSilent } from "../../actors/messaging/silent-agents.ts";
 import { isName, rowIn } from "../../actors/thread/addresses.ts";
 import { sectorOfName } from "../../actors/thread/names.ts";
-import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
-import type { CircuitBreakerMessage } from "../../api/actor/message.ts";
-import type { CutCircuit } from "../../api/mesh/cut.ts";
-import type { CircuitStatus, Circuits } from "../../api/services/circuit-api.ts";
-import type { CircuitFailure, Unanswered } from "../../api/services/circuit-failure.ts";
-import { ACTIVE } from "../../coordination/registry/agent-state.ts";
-import { isGoneAddress, isVacantPlace } from "../../coordination/registry/place-departures.ts";
-import type { CircuitState } from "../../coordination/safeguards/breaker.ts";
+import { MeshError, UnknownActorError } from "../../base/api/actor/errors.ts";
+import type { CircuitBreakerMessage } from "../../base/api/actor/message.ts";
+import type { CutCircuit } from "../../base/api/mesh/cut.ts";
+import type { CircuitStatus, Circuits } from "../../base/api/services/circuit-api.ts";
+import type { CircuitFailure, Unanswered } from "../../base/api/services/circuit-failure.ts";
+import { ACTIVE } from "../../base/coordination/registry/agent-state.ts";
+import { isGoneAddress, isVacantPlace } from "../../base/coordination/registry/place-departures.ts";
+import type { CircuitState } from "../../base/coordination/safeguards/breaker.ts";
 import {
   BREAKER_SETTINGS,
   BreakerTree,
   type CircuitChange,
   type CircuitPlace,
-} from "../../coordination/safeguards/breaker-tree.ts";
-import { FailingAgents } from "../../coordination/safeguards/failing-agents.ts";
-import { addressOf, clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
-import { clusterOf, kindOf, sectorOf } from "../../coordination/topology/topology.ts";
-import { toDateMs } from "../../platform/dates.ts";
+} from "../../base/coordination/safeguards/breaker-tree.ts";
+import { FailingAgents } from "../../base/coordination/safeguards/failing-agents.ts";
+import {
+  addressOf,
+  clusterAddress,
+  sectorAddress,
+} from "../../base/coordination/topology/address.ts";
+import { clusterOf, kindOf, sectorOf } from "../../base/coordination/topology/topology.ts";
+import { toDateMs } from "../../base/platform/dates.ts";
 import { RemoteEvidence } from "./remote-evidence.ts";
 import type { SafeguardPorts } from "./safeguard-ports.ts";
 

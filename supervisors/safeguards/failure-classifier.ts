@@ -1,23 +1,27 @@
 import { addressIn } from "../../actors/thread/addresses.ts";
-import type { CircuitFailure } from "../../api/services/circuit-failure.ts";
-import type { FailureClass, FailureCount, FailureReport } from "../../api/services/failure-api.ts";
-import { BY_OPERATOR, type Incident } from "../../api/services/incident-api.ts";
-import { getOrCreate, setNewest } from "../../coordination/primitives/bounded-map.ts";
-import { defined } from "../../coordination/primitives/values.ts";
-import { isBeating } from "../../coordination/registry/heartbeat.ts";
-import { isVacantPlace } from "../../coordination/registry/place-departures.ts";
-import { FLAG_SPIKING, type Registry } from "../../coordination/registry/registry.ts";
-import { isPerson } from "../../coordination/registry/timing-class.ts";
-import { FROZEN_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
-import { FailureGrowth } from "../../coordination/safeguards/failure-growth.ts";
-import { SpikeWatch } from "../../coordination/safeguards/spike-watch.ts";
-import { clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
-import { clusterOf, isNamedRow, sectorOf } from "../../coordination/topology/topology.ts";
+import type { CircuitFailure } from "../../base/api/services/circuit-failure.ts";
+import type {
+  FailureClass,
+  FailureCount,
+  FailureReport,
+} from "../../base/api/services/failure-api.ts";
+import { BY_OPERATOR, type Incident } from "../../base/api/services/incident-api.ts";
+import { getOrCreate, setNewest } from "../../base/coordination/primitives/bounded-map.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
+import { isBeating } from "../../base/coordination/registry/heartbeat.ts";
+import { isVacantPlace } from "../../base/coordination/registry/place-departures.ts";
+import { FLAG_SPIKING, type Registry } from "../../base/coordination/registry/registry.ts";
+import { isPerson } from "../../base/coordination/registry/timing-class.ts";
+import { FROZEN_MARKS, RouteMark } from "../../base/coordination/routing/routes.ts";
+import { FailureGrowth } from "../../base/coordination/safeguards/failure-growth.ts";
+import { SpikeWatch } from "../../base/coordination/safeguards/spike-watch.ts";
+import { clusterAddress, sectorAddress } from "../../base/coordination/topology/address.ts";
+import { clusterOf, isNamedRow, sectorOf } from "../../base/coordination/topology/topology.ts";
+import { toDateMs } from "../../base/platform/dates.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
 import type { Gather } from "../../operations/orchestrator/gather.ts";
 import { ProgressMap } from "../../operations/sector/sector-progress.ts";
-import { toDateMs } from "../../platform/dates.ts";
 import { FAILURE_CLASSES, failureClass } from "../failure-classes.ts";
 import { FailureDetector } from "../failure-detector.ts";
 import type { WorkerIncident } from "../supervision-tree.ts";

@@ -4,21 +4,21 @@ import {
   countIsolated,
   isMember,
 } from "../../actors/thread/census.ts";
-import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
-import type { ModeStatus, Modes } from "../../api/services/mode-api.ts";
-import { ACTIVE } from "../../coordination/registry/agent-state.ts";
-import { HEALTHY_ACTIVE_RATE } from "../../coordination/registry/summary.ts";
-import { RouteMark } from "../../coordination/routing/routes.ts";
+import { InvalidOptionError, MeshError, MeshStoppedError } from "../../base/api/actor/errors.ts";
+import type { ModeStatus, Modes } from "../../base/api/services/mode-api.ts";
+import { ACTIVE } from "../../base/coordination/registry/agent-state.ts";
+import { HEALTHY_ACTIVE_RATE } from "../../base/coordination/registry/summary.ts";
+import { RouteMark } from "../../base/coordination/routing/routes.ts";
 import {
   MODES,
   type ModeLimits,
   ModeWatch,
   type OperatingMode,
   rankOf,
-} from "../../coordination/safeguards/operating-mode.ts";
+} from "../../base/coordination/safeguards/operating-mode.ts";
+import { toDateMs } from "../../base/platform/dates.ts";
+import { unlessAborted } from "../../base/platform/until-aborted.ts";
 import type { OperationRequest } from "../../operations/orchestrator/operation-attempt.ts";
-import { toDateMs } from "../../platform/dates.ts";
-import { unlessAborted } from "../../platform/until-aborted.ts";
 import type { SafeguardPorts } from "./safeguard-ports.ts";
 
 /** Default timeout of an operation, ms. The operating mode may extend it. */

@@ -1,5 +1,5 @@
-import type { Routes } from "../../api/mesh/operation-api.ts";
-import type { CircuitStatus, Circuits } from "../../api/services/circuit-api.ts";
+import type { Routes } from "../../base/api/mesh/operation-api.ts";
+import type { CircuitStatus, Circuits } from "../../base/api/services/circuit-api.ts";
 import { TRIPPED_BY_OPERATOR } from "./circuits.ts";
 
 /**

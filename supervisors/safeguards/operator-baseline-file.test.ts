@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import type { Operator } from "../../api/services/trust-types.ts";
+import type { Operator } from "../../base/api/services/trust-types.ts";
 import { OperatorBaselineFile } from "./operator-baseline-file.ts";
 import { OperatorGuard } from "./operator-guard.ts";
 import { ThreatLog } from "./threat-log.ts";

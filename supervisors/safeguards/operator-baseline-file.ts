@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { attempt, parseJson } from "../../coordination/primitives/values.ts";
-import { replaceFile } from "../../platform/files/atomic-write.ts";
-import type { KeptBaseline } from "../../trust/crypto/act-baseline.ts";
+import { attempt, parseJson } from "../../base/coordination/primitives/values.ts";
+import { replaceFile } from "../../base/platform/files/atomic-write.ts";
+import type { KeptBaseline } from "../../base/trust/crypto/act-baseline.ts";
 
 /** Minimum interval between writes, ms. */
 const WRITE_MS = 60_000;

@@ -1,14 +1,14 @@
-import { MeshError } from "../../api/actor/errors.ts";
-import type { CutGuards } from "../../api/mesh/cut.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { CutGuards } from "../../base/api/mesh/cut.ts";
 import type {
   Enrolment,
   NearAlarm,
   Operator,
   OperatorAct,
   OperatorSign,
-} from "../../api/services/trust-types.ts";
-import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
-import { type OperatorAlarm, OperatorWatch } from "../../trust/crypto/operator-watch.ts";
+} from "../../base/api/services/trust-types.ts";
+import { evictOldest } from "../../base/coordination/primitives/bounded-map.ts";
+import { type OperatorAlarm, OperatorWatch } from "../../base/trust/crypto/operator-watch.ts";
 import type { SafeguardPorts } from "./safeguard-ports.ts";
 import type { ThreatLog } from "./threat-log.ts";
 

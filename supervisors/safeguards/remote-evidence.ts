@@ -1,10 +1,10 @@
 import type { ThreadView } from "../../actors/thread/memory.ts";
-import { downReason } from "../../coordination/registry/agent-health.ts";
-import { VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
-import { FLAG_LATENCY_REPORTED } from "../../coordination/registry/registry.ts";
-import type { CircuitPlace } from "../../coordination/safeguards/breaker-tree.ts";
-import type { FailingAgents } from "../../coordination/safeguards/failing-agents.ts";
-import { clusterOf, isNamedRow } from "../../coordination/topology/topology.ts";
+import { downReason } from "../../base/coordination/registry/agent-health.ts";
+import { VACANT_SLOT } from "../../base/coordination/registry/agent-state.ts";
+import { FLAG_LATENCY_REPORTED } from "../../base/coordination/registry/registry.ts";
+import type { CircuitPlace } from "../../base/coordination/safeguards/breaker-tree.ts";
+import type { FailingAgents } from "../../base/coordination/safeguards/failing-agents.ts";
+import { clusterOf, isNamedRow } from "../../base/coordination/topology/topology.ts";
 
 /**
  * Evidence against a circuit breaker, for agents that share a cluster only by chance: named agents, and those that

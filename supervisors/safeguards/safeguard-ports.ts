@@ -1,14 +1,14 @@
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import type { Outbox } from "../../actors/sending/outbox.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import type { Log } from "../../api/actor/ports.ts";
-import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
-import type { Peers } from "../../api/mesh/peers.ts";
-import type { Incident } from "../../api/services/incident-api.ts";
-import type { OperatorOptions } from "../../api/services/mode-api.ts";
-import type { RouteTable } from "../../coordination/routing/routes.ts";
-import type { BreakerSettings } from "../../coordination/safeguards/breaker-tree.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
+import type { MeshListeners } from "../../base/api/mesh/mesh-listeners.ts";
+import type { Peers } from "../../base/api/mesh/peers.ts";
+import type { Incident } from "../../base/api/services/incident-api.ts";
+import type { OperatorOptions } from "../../base/api/services/mode-api.ts";
+import type { RouteTable } from "../../base/coordination/routing/routes.ts";
+import type { BreakerSettings } from "../../base/coordination/safeguards/breaker-tree.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import type { OperatorBaselineFile } from "./operator-baseline-file.ts";
 import type { ThreatStore } from "./threats-file.ts";
 

@@ -1,10 +1,10 @@
-import type { Clock } from "../../api/actor/ports.ts";
-import type { CutGuards } from "../../api/mesh/cut.ts";
-import type { Incident } from "../../api/services/incident-api.ts";
-import { QUARANTINED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
-import { indexOfAddress } from "../../coordination/topology/address.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
-import { wallNowMs } from "../../platform/clock.ts";
+import type { Clock } from "../../base/api/actor/ports.ts";
+import type { CutGuards } from "../../base/api/mesh/cut.ts";
+import type { Incident } from "../../base/api/services/incident-api.ts";
+import { QUARANTINED, VACANT_SLOT } from "../../base/coordination/registry/agent-state.ts";
+import { indexOfAddress } from "../../base/coordination/topology/address.ts";
+import { isNamedRow } from "../../base/coordination/topology/topology.ts";
+import { wallNowMs } from "../../base/platform/clock.ts";
 import type { WorkerIncident } from "../supervision-tree.ts";
 import { MeshCircuits } from "./circuits.ts";
 import { FailureClassifier } from "./failure-classifier.ts";

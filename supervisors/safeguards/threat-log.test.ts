@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Threat } from "../../api/services/threat-api.ts";
+import type { Threat } from "../../base/api/services/threat-api.ts";
 import { ThreatLog } from "./threat-log.ts";
 
 test("the threat that holds the mesh stays in the log, however many rogue agents are found", () => {

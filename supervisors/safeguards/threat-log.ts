@@ -1,5 +1,5 @@
-import type { Incident } from "../../api/services/incident-api.ts";
-import type { Threat, ThreatKind } from "../../api/services/threat-api.ts";
+import type { Incident } from "../../base/api/services/incident-api.ts";
+import type { Threat, ThreatKind } from "../../base/api/services/threat-api.ts";
 import type { SafeguardPorts } from "./safeguard-ports.ts";
 
 /** Maximum threats kept. Beyond it the oldest closed threats are dropped first, then rogue agents. */

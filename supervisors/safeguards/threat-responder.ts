@@ -1,27 +1,32 @@
 import type { Request } from "../../actors/thread/control-requests.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { CutGuards } from "../../api/mesh/cut.ts";
-import type { IsolatedPart } from "../../api/mesh/node-api.ts";
-import type { LiftOptions, Threat, ThreatStatus, Threats } from "../../api/services/threat-api.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { CutGuards } from "../../base/api/mesh/cut.ts";
+import type { IsolatedPart } from "../../base/api/mesh/node-api.ts";
+import type {
+  LiftOptions,
+  Threat,
+  ThreatStatus,
+  Threats,
+} from "../../base/api/services/threat-api.ts";
 import type {
   Enrolment,
   NearAlarm,
   OperatorAct,
   OperatorSign,
-} from "../../api/services/trust-types.ts";
-import { QUARANTINED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
-import { isGoneAddress, isVacantPlace } from "../../coordination/registry/place-departures.ts";
-import { AnomalyTree, type Escalation } from "../../coordination/safeguards/anomaly-tree.ts";
-import { ImpedanceWatch } from "../../coordination/safeguards/impedance-watch.ts";
-import { RateWatch } from "../../coordination/safeguards/rate-watch.ts";
-import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
+} from "../../base/api/services/trust-types.ts";
+import { QUARANTINED, VACANT_SLOT } from "../../base/coordination/registry/agent-state.ts";
+import { isGoneAddress, isVacantPlace } from "../../base/coordination/registry/place-departures.ts";
+import { AnomalyTree, type Escalation } from "../../base/coordination/safeguards/anomaly-tree.ts";
+import { ImpedanceWatch } from "../../base/coordination/safeguards/impedance-watch.ts";
+import { RateWatch } from "../../base/coordination/safeguards/rate-watch.ts";
+import { addressOf, indexOfAddress } from "../../base/coordination/topology/address.ts";
 import {
   clusterOf,
   coordinatorOf,
   leadOf,
   sectorOf,
-} from "../../coordination/topology/topology.ts";
-import type { Accused } from "../../trust/authority/forgery-detector.ts";
+} from "../../base/coordination/topology/topology.ts";
+import type { Accused } from "../../base/trust/authority/forgery-detector.ts";
 import type { WorkerIncident } from "../supervision-tree.ts";
 import type { MeshCircuits } from "./circuits.ts";
 import { OperatorGuard } from "./operator-guard.ts";

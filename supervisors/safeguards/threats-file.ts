@@ -1,8 +1,8 @@
 import { join } from "node:path";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { CutGuards } from "../../api/mesh/cut.ts";
-import { isRecord, parseJson } from "../../coordination/primitives/values.ts";
-import { readIfPresent, replaceFile } from "../../platform/files/atomic-write.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { CutGuards } from "../../base/api/mesh/cut.ts";
+import { isRecord, parseJson } from "../../base/coordination/primitives/values.ts";
+import { readIfPresent, replaceFile } from "../../base/platform/files/atomic-write.ts";
 
 const FORMAT = 1;
 

@@ -2,8 +2,8 @@ import {
   FLAG_DEGRADED,
   FLAG_UNSTABLE,
   type Registry,
-} from "../../coordination/registry/registry.ts";
-import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
+} from "../../base/coordination/registry/registry.ts";
+import { IMPEDANCE_CLASSES } from "../../base/coordination/topology/impedance-class.ts";
 
 /** An agent fits its class while it is at most `CLEARLY` times worse than the `PEERS` quantile of its peers. */
 const PEERS = 0.99;

@@ -1,5 +1,5 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import type { ScaleProgress } from "../../api/services/scale-api.ts";
+import type { ScaleProgress } from "../../base/api/services/scale-api.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
 import type { ScalingPorts } from "./scaling.ts";

@@ -1,5 +1,5 @@
-import type { ScaleProgress } from "../../api/services/scale-api.ts";
-import { isBeating } from "../../coordination/registry/heartbeat.ts";
+import type { ScaleProgress } from "../../base/api/services/scale-api.ts";
+import { isBeating } from "../../base/coordination/registry/heartbeat.ts";
 import { CanaryRamp } from "./canary-ramp.ts";
 import { classPeers } from "./class-peers.ts";
 import type { ScalingPorts } from "./scaling.ts";

@@ -1,9 +1,9 @@
 import { join } from "node:path";
-import { MeshError } from "../../api/actor/errors.ts";
-import { isRecord, parseJson } from "../../coordination/primitives/values.ts";
-import { isSameSize } from "../../coordination/topology/spawn-capacity.ts";
-import type { TopologySize } from "../../coordination/topology/topology.ts";
-import { readIfPresent, replaceFile } from "../../platform/files/atomic-write.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import { isRecord, parseJson } from "../../base/coordination/primitives/values.ts";
+import { isSameSize } from "../../base/coordination/topology/spawn-capacity.ts";
+import type { TopologySize } from "../../base/coordination/topology/topology.ts";
+import { readIfPresent, replaceFile } from "../../base/platform/files/atomic-write.ts";
 
 /** The occupied agent slots of a mesh, as ranges; `to` is exclusive. */
 export type Runs = readonly { readonly from: number; readonly to: number }[];

@@ -1,14 +1,14 @@
 import type { ThreadView } from "../../actors/thread/memory.ts";
-import { NOT_STARTED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
-import { RouteMark, type RouteTable } from "../../coordination/routing/routes.ts";
-import { addressOf } from "../../coordination/topology/address.ts";
-import { runsOf } from "../../coordination/topology/growth-plan.ts";
+import { NOT_STARTED, VACANT_SLOT } from "../../base/coordination/registry/agent-state.ts";
+import { RouteMark, type RouteTable } from "../../base/coordination/routing/routes.ts";
+import { addressOf } from "../../base/coordination/topology/address.ts";
+import { runsOf } from "../../base/coordination/topology/growth-plan.ts";
 import {
   isNamedRow,
   isOccupiedAtStart,
   topologySize,
-} from "../../coordination/topology/topology.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
+} from "../../base/coordination/topology/topology.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import type { PopulationFile } from "./population-file.ts";
 
 /** The dependencies of `Population`. */

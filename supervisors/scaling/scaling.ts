@@ -5,7 +5,7 @@ import {
   InvalidOptionError,
   MeshError,
   MeshStoppedError,
-} from "../../api/actor/errors.ts";
+} from "../../base/api/actor/errors.ts";
 import type {
   GrowOptions,
   GrowResult,
@@ -15,9 +15,9 @@ import type {
   ScaleStatus,
   ShrinkOptions,
   ShrinkResult,
-} from "../../api/services/scale-api.ts";
-import { NOT_STARTED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
-import { clusterAddress } from "../../coordination/topology/address.ts";
+} from "../../base/api/services/scale-api.ts";
+import { NOT_STARTED, VACANT_SLOT } from "../../base/coordination/registry/agent-state.ts";
+import { clusterAddress } from "../../base/coordination/topology/address.ts";
 import {
   type ClusterPlaces,
   groupByCluster,
@@ -26,11 +26,11 @@ import {
   planShrink,
   runsOf,
   splitAtClusters,
-} from "../../coordination/topology/growth-plan.ts";
-import { MAX_AGENTS } from "../../coordination/topology/shape.ts";
+} from "../../base/coordination/topology/growth-plan.ts";
+import { MAX_AGENTS } from "../../base/coordination/topology/shape.ts";
+import { pauseOn } from "../../base/platform/promises.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import { type AgentRange, selectRange } from "../../operations/orchestrator/selection.ts";
-import { pauseOn } from "../../platform/promises.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 import { drain } from "./draining.ts";
 import { type AdmissionPorts, onboard, type Stability } from "./onboarding.ts";
 import type { Population } from "./population.ts";

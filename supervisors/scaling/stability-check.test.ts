@@ -1,11 +1,11 @@
 import { beforeEach, expect, test } from "vitest";
-import { ACTIVE, QUARANTINED, STARTING } from "../../coordination/registry/agent-state.ts";
+import { ACTIVE, QUARANTINED, STARTING } from "../../base/coordination/registry/agent-state.ts";
 import {
   createRegistry,
   FLAG_DEGRADED,
   type Registry,
   registryBytes,
-} from "../../coordination/registry/registry.ts";
+} from "../../base/coordination/registry/registry.ts";
 import { classPeers } from "./class-peers.ts";
 import { StabilityCheck } from "./stability-check.ts";
 

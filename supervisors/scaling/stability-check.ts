@@ -1,6 +1,6 @@
-import { isOver } from "../../coordination/registry/agent-state.ts";
-import { isBeating } from "../../coordination/registry/heartbeat.ts";
-import type { Registry } from "../../coordination/registry/registry.ts";
+import { isOver } from "../../base/coordination/registry/agent-state.ts";
+import { isBeating } from "../../base/coordination/registry/heartbeat.ts";
+import type { Registry } from "../../base/coordination/registry/registry.ts";
 import type { FaultOf } from "./class-peers.ts";
 
 /** A score counts as unchanged if it moves by at most this share, or this many points, between heartbeats. */

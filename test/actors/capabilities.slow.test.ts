@@ -13,7 +13,7 @@ const FAR = "sector-4/cluster-1/agent-1";
 const MINUTE_MS = 60_000;
 
 const { KeyStore } = await import(
-  new URL("../../dist/trust/keys/key-store.js", import.meta.url).href
+  new URL("../../dist/base/trust/keys/key-store.js", import.meta.url).href
 );
 
 const { COMMANDS } = await import(

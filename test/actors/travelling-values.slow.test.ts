@@ -1,7 +1,7 @@
 // Any value that agents can send may appear in a conflict, in quarantine, or as an answer that is compared with others.
 import * as fc from "fast-check";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
-import type { Conflict } from "../../api/services/conflict-log.ts";
+import type { Conflict } from "../../base/api/services/conflict-log.ts";
 import type { Mesh } from "../../index.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { startMesh, until } from "../support/mesh.ts";

@@ -1,8 +1,8 @@
 // What holds for a turn, whichever way it is run.
 
 import { describe, expect, test } from "vitest";
-import { refuse } from "../../api/actor/refusal.ts";
-import { RouteMark } from "../../coordination/routing/routes.ts";
+import { refuse } from "../../base/api/actor/refusal.ts";
+import { RouteMark } from "../../base/coordination/routing/routes.ts";
 import { CONTROL_CURRENT, Count } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import { operationPlan, twoThreads } from "../support/two-threads.ts";

@@ -1,8 +1,8 @@
 // HTTP agents, against a web service on this machine.
 import { createHmac, generateKeyPairSync, verify } from "node:crypto";
 import { assert, describe, test } from "vitest";
+import { HttpPool, type HttpReply } from "../../base/platform/http/http-pool.ts";
 import type { HttpAgentOptions, Mesh } from "../../index.ts";
-import { HttpPool, type HttpReply } from "../../platform/http/http-pool.ts";
 import { createMesh, pause, readyValue, SMALL, until } from "../support/mesh.ts";
 import { type Heard, say, startOtherSide } from "../support/other-side.ts";
 

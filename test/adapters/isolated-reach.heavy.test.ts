@@ -7,8 +7,8 @@ import { getPriority, tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { whyNoNamespaces } from "../../features/network/adapters/isolated/isolated-namespaces.ts";
 import type { IsolatedAgentOptions, Mesh, MeshOptions } from "../../index.ts";
-import { whyNoNamespaces } from "../../network/adapters/isolated/isolated-namespaces.ts";
 import { agentModule, call, createMesh, pause } from "../support/mesh.ts";
 
 const ONE = "sector-1/cluster-1/agent-1";

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { IsolatedProcess } from "../../features/network/adapters/isolated/isolated-process.ts";
 import type { Envelope, Mesh } from "../../index.ts";
-import { IsolatedProcess } from "../../network/adapters/isolated/isolated-process.ts";
 import { agentModule, call, createMesh, until } from "../support/mesh.ts";
 
 const PUPPET = "sector-2/cluster-1/agent-1";

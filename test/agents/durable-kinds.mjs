@@ -1,7 +1,7 @@
 // Asks a model through the AI SDK, or through ctx.llm.
 import { createOpenAI } from "@ai-sdk/openai";
 import { generateText } from "ai";
-import { durable } from "../../dist/ai/index.js";
+import { durable } from "../../dist/features/ai/index.js";
 import { defineKind } from "../../dist/index.js";
 
 export const asker = defineKind({

@@ -1,7 +1,7 @@
 // Random changes of random states. They depend only on a seed and the state, so a model can repeat them.
 import { createHash } from "node:crypto";
+import { seededRandom } from "../../dist/base/platform/clock.js";
 import { defineKind, table } from "../../dist/index.js";
-import { seededRandom } from "../../dist/platform/clock.js";
 
 const MODULE_OBJECT = { of: "the module", list: [1, { two: 2 }] };
 const PRIMITIVES = [0, -0, 1, 1.5, Number.NaN, "", "é\ud800", true, null, undefined, 2n ** 70n];

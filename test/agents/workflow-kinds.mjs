@@ -1,6 +1,6 @@
 // Runs generated workflows (test/support/workflows.ts). Each effect carries all that its action had seen when it began.
 import { appendFileSync, existsSync } from "node:fs";
-import { BUILT_IN } from "../../dist/api/named/ai-port.js";
+import { BUILT_IN } from "../../dist/base/api/named/ai-port.js";
 import { defineKind, table } from "../../dist/index.js";
 
 /** The outside world. Real nodes share a file instead, and are calm once the file's ".calm" exists. */

@@ -4,9 +4,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import { generateText, stepCountIs, tool } from "ai";
 import { expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
-import { defineChat, durable } from "../../dist/ai/index.js";
+import { seededRandom } from "../../base/platform/clock.ts";
+import { defineChat, durable } from "../../dist/features/ai/index.js";
 import { testMesh } from "../../dist/testing/index.js";
-import { seededRandom } from "../../platform/clock.ts";
 import { gate, MODELS, serveProviders } from "../support/chat-providers.ts";
 import { call } from "../support/test-chat.ts";
 

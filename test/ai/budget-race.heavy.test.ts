@@ -2,8 +2,8 @@
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { assert, test } from "vitest";
-import { createTopology } from "../../coordination/topology/topology.ts";
-import { BudgetTree, budgetBytes } from "../../llm/llm-budget.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
+import { BudgetTree, budgetBytes } from "../../features/llm/llm-budget.ts";
 import { printedSeed } from "../support/mesh.ts";
 
 const SHAPE = { sectors: 2, clustersPerSector: 2, agentsPerCluster: 5 };

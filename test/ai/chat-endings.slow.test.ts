@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 import { tool } from "ai";
 import { describe, expect, test } from "vitest";
 import { z } from "zod";
-import { defineChat } from "../../dist/ai/index.js";
-import { ChatOutbox } from "../../dist/ai/outbox.js";
+import { defineChat } from "../../dist/features/ai/index.js";
+import { ChatOutbox } from "../../dist/features/ai/outbox.js";
 import { gate, MODELS } from "../support/chat-providers.ts";
 import { call, NEVER, start } from "../support/test-chat.ts";
 

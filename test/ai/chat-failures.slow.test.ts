@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { generateText, stepCountIs, ToolLoopAgent, tool } from "ai";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
-import { durable } from "../../dist/ai/index.js";
+import { durable } from "../../dist/features/ai/index.js";
 import { gate, MODELS } from "../support/chat-providers.ts";
 import { call, NEVER, start } from "../support/test-chat.ts";
 

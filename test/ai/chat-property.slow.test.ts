@@ -3,7 +3,7 @@ import { tool } from "ai";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { z } from "zod";
-import { defineChat } from "../../dist/ai/index.js";
+import { defineChat } from "../../dist/features/ai/index.js";
 import { testMesh } from "../../dist/testing/index.js";
 
 const MOVES = ["send", "stop", "regenerate", "approve", "crash", "crashWorker"] as const;

@@ -5,8 +5,8 @@ import { createElement } from "react";
 import { renderToString } from "react-dom/server";
 import { build } from "rolldown";
 import { expect, test } from "vitest";
-import { chatHooks } from "../../dist/ai/react.js";
-import { meshHooks } from "../../dist/client/react.js";
+import { chatHooks } from "../../dist/features/ai/react.js";
+import { meshHooks } from "../../dist/features/client/react.js";
 import { projectWith, ROOT } from "../support/project.ts";
 
 test("types flow from a chat's state to its hooks, and from its actions to their callers", async () => {
@@ -105,7 +105,7 @@ useChat("other", "a");`,
 
 test("the hook imports only React, and a server renders the view that it is given", async () => {
   const { output } = await build({
-    input: join(ROOT, "dist/ai/react.js"),
+    input: join(ROOT, "dist/features/ai/react.js"),
     external: /^\w/,
     write: false,
   });

@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { generateText, stepCountIs, streamText, ToolLoopAgent, tool } from "ai";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
-import { durable } from "../../dist/ai/index.js";
+import { durable } from "../../dist/features/ai/index.js";
 import { defineKind } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
 import { gate, MODELS, serveProviders } from "../support/chat-providers.ts";

@@ -42,36 +42,40 @@ test.each([
 });
 
 test("the file for pages without a bundler is under 44 kB, and keeps its dependency's licence", () => {
-  const code = readFileSync(join(ROOT, "dist/client/standalone.js"), "utf8");
+  const code = readFileSync(join(ROOT, "dist/features/client/standalone.js"), "utf8");
   expect(Buffer.byteLength(code)).toBeLessThan(MAX_BYTES);
   expect(code).toMatch(/noble-ed25519 - MIT License/);
 });
 
 test("it contains nothing of the runtime", async () => {
-  const input = join(ROOT, "client/node.ts");
+  const input = join(ROOT, "features/client/node.ts");
   const { moduleIds } = await bundle(input, { platform: "node", external: /^[@\w]/ });
   const paths = moduleIds.map((id) => relative(ROOT, id));
-  expect(paths.filter((path) => !/^(client|api\/protocol)\//.test(path)).sort()).toEqual([
-    "api/actor/errors.ts",
-    "api/actor/known-options.ts",
-    "api/actor/result.ts",
-    "api/actor/unsupported-value.ts",
-    "api/named/client-port.ts",
-    "api/named/handle-display.ts",
-    "coordination/clocks/remote-clocks.ts",
-    "coordination/nearest.ts",
-    "coordination/primitives/bounded-map.ts",
-    "coordination/primitives/check.ts",
-    "coordination/primitives/token-bucket.ts",
+  expect(
+    paths.filter((path) => !/^(features\/client|base\/api\/protocol)\//.test(path)).sort(),
+  ).toEqual([
+    "base/api/actor/errors.ts",
+    "base/api/actor/known-options.ts",
+    "base/api/actor/result.ts",
+    "base/api/actor/unsupported-value.ts",
+    "base/api/named/client-port.ts",
+    "base/api/named/handle-display.ts",
+    "base/coordination/clocks/remote-clocks.ts",
+    "base/coordination/nearest.ts",
+    "base/coordination/primitives/bounded-map.ts",
+    "base/coordination/primitives/check.ts",
+    "base/coordination/primitives/token-bucket.ts",
+    "base/platform/back-off.ts",
+    "base/platform/files/atomic-write.ts",
+    "base/platform/pending-requests.ts",
+    "base/platform/websocket.ts",
     "mailbox/values/class-members.ts",
     "mailbox/values/stand-ins.ts",
-    "platform/back-off.ts",
-    "platform/files/atomic-write.ts",
-    "platform/pending-requests.ts",
-    "platform/websocket.ts",
   ]);
   for (const entry of ["index", "node"])
-    expect(readFileSync(join(ROOT, `dist/client/${entry}.js`), "utf8")).not.toMatch(/from "\./);
+    expect(readFileSync(join(ROOT, `dist/features/client/${entry}.js`), "utf8")).not.toMatch(
+      /from "\./,
+    );
 });
 
 const TYPED_PAGE = `

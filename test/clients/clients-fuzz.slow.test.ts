@@ -1,11 +1,11 @@
 // Seeded damage to the frames of a client. `SEED=2` tries other cases.
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { encodeValue } from "../../api/protocol/json-values.ts";
-import { Access } from "../../network/web/access.ts";
-import { ClientEndpoint } from "../../network/web/endpoint.ts";
-import { systemClock } from "../../platform/clock.ts";
-import { systemLater, turnOfEventLoop } from "../../platform/scheduler.ts";
+import { encodeValue } from "../../base/api/protocol/json-values.ts";
+import { systemClock } from "../../base/platform/clock.ts";
+import { systemLater, turnOfEventLoop } from "../../base/platform/scheduler.ts";
+import { Access } from "../../features/network/web/access.ts";
+import { ClientEndpoint } from "../../features/network/web/endpoint.ts";
 import { exactValues } from "../support/exact-values.ts";
 import { until } from "../support/mesh.ts";
 import { startNamed } from "../support/named.ts";

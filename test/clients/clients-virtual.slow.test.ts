@@ -1,10 +1,10 @@
 // Clients and devices of a test mesh: outages, crashes and timing, in virtual time.
 import { describe, expect, test, vi } from "vitest";
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
-import { addressOf } from "../../coordination/topology/address.ts";
+import { addressOf } from "../../base/coordination/topology/address.ts";
 import { testMesh } from "../../dist/testing/index.js";
-import { callOf } from "../../named/calls/call-header.ts";
-import { SUBSCRIBE } from "../../named/events/notices.ts";
+import { callOf } from "../../features/named/calls/call-header.ts";
+import { SUBSCRIBE } from "../../features/named/events/notices.ts";
 import * as kinds from "../agents/client-kinds.mjs";
 
 const numbers = (length) => Array.from({ length }, (_, i) => i + 1);

@@ -3,7 +3,7 @@ import { Activity, createElement } from "react";
 import { flushSync } from "react-dom";
 import { createRoot } from "react-dom/client";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { meshHooks } from "../../dist/client/react.js";
+import { meshHooks } from "../../dist/features/client/react.js";
 import { defineKind, event } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
 

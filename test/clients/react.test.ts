@@ -5,7 +5,7 @@ import { createElement } from "react";
 import { renderToString } from "react-dom/server";
 import { build } from "rolldown";
 import { expect, test } from "vitest";
-import { meshHooks } from "../../dist/client/react.js";
+import { meshHooks } from "../../dist/features/client/react.js";
 import { projectWith, ROOT } from "../support/project.ts";
 import { blocksOf } from "../support/snippets.ts";
 
@@ -46,7 +46,7 @@ test("a server renders the values that it is given, each for its own arguments",
 });
 
 test("the hooks add at most 9 kB to a page, and import only React", async () => {
-  const input = join(ROOT, "dist/client/react.js");
+  const input = join(ROOT, "dist/features/client/react.js");
   const { output } = await build({
     input,
     external: /^\w/,

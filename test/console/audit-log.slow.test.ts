@@ -14,6 +14,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
+import { EMPTY_CHAIN, extendChain } from "../../base/coordination/conflicts/log-chain.ts";
+import { seededRandom, systemSeed } from "../../base/platform/clock.ts";
+import { type Signer, seedSigner } from "../../base/trust/crypto/signatures.ts";
+import { logSigner } from "../../base/trust/keys/log-signer.ts";
+import { ChainAnchor } from "../../base/trust/logs/chain-anchor.ts";
 import { checkAudit, readAudit } from "../../console/cli/audit/audit-check.ts";
 import {
   ANCHORED,
@@ -25,11 +30,6 @@ import {
   writeLine,
 } from "../../console/cli/audit/audit-file.ts";
 import { AuditLog } from "../../console/cli/audit/audit-log.ts";
-import { EMPTY_CHAIN, extendChain } from "../../coordination/conflicts/log-chain.ts";
-import { seededRandom, systemSeed } from "../../platform/clock.ts";
-import { type Signer, seedSigner } from "../../trust/crypto/signatures.ts";
-import { logSigner } from "../../trust/keys/log-signer.ts";
-import { ChainAnchor } from "../../trust/logs/chain-anchor.ts";
 import { until } from "../support/mesh.ts";
 
 const BIN = fileURLToPath(new URL("../../runtime/index.js", import.meta.url));

@@ -4,7 +4,7 @@ import { COMMANDS } from "../../console/cli/commands.ts";
 import { localLine } from "../../console/command/line.ts";
 import { readTyped } from "../../console/command/typed-line.ts";
 import { createStyle } from "../../console/terminal/style.ts";
-import { ActionCounters } from "../../named/action-counters.ts";
+import { ActionCounters } from "../../features/named/action-counters.ts";
 import { createMesh } from "../support/mesh.ts";
 
 async function start() {

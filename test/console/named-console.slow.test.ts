@@ -1,6 +1,6 @@
 // `kind:key` in the mesh's methods, the commands and the HTTP API.
 import { afterAll, assert, beforeAll, describe, expect, test } from "vitest";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import { COMMANDS } from "../../console/cli/commands.ts";
 import { serveMesh } from "../../console/cli/serve-mesh.ts";
 import { readConfig } from "../../console/cli/start/config.ts";

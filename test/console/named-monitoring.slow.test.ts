@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { actionMetrics, MAX_ACTIONS } from "../../console/reports/action-metrics.ts";
-import { connectMesh } from "../../dist/client/node.js";
+import { connectMesh } from "../../dist/features/client/node.js";
 import { attachMesh, meshMetrics } from "../../dist/index.js";
 import { commandLine, newDirectory, openMesh } from "../support/embedded.ts";
 

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Browser, BrowserContextOptions, CDPSession, Page } from "playwright-core";
 import { afterAll, afterEach, assert, beforeAll, beforeEach } from "vitest";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import { openBrowser } from "../../bench/harness/browser.ts";
 import { AuditLog } from "../../console/cli/audit/audit-log.ts";
 import { COMMANDS } from "../../console/cli/commands.ts";

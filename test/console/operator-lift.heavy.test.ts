@@ -2,8 +2,8 @@
 import { copyFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, test } from "vitest";
+import { KeyStore } from "../../base/trust/keys/key-store.ts";
 import { SIGNED_MS } from "../../console/operator/lift-proof.ts";
-import { KeyStore } from "../../trust/keys/key-store.ts";
 import { OperatorWorld } from "../support/operator-world.ts";
 
 const PASSPHRASE = "correct horse battery";

@@ -1,7 +1,7 @@
 // Twelve ways to misuse an operator's interface, and ordinary days that must not be mistaken for any of them.
 import { beforeEach, describe, expect, test } from "vitest";
-import { OPERATOR_RULES } from "../../api/services/trust-types.ts";
-import { OperatorWatch } from "../../trust/crypto/operator-watch.ts";
+import { OPERATOR_RULES } from "../../base/api/services/trust-types.ts";
+import { OperatorWatch } from "../../base/trust/crypto/operator-watch.ts";
 import { PLAYBOOKS, play, watchDays } from "../proofs/operator-trials.ts";
 import { FakeMesh } from "../support/fake-mesh.ts";
 import { printedSeed } from "../support/mesh.ts";

@@ -1,8 +1,8 @@
 // One credential in two places at once has been stolen; normal use of one's own browsers and phones is not theft.
 import { rmSync } from "node:fs";
 import { afterEach, assert, beforeEach, test } from "vitest";
+import { OperatorWatch } from "../../base/trust/crypto/operator-watch.ts";
 import type { Visit } from "../../console/operator/logins.ts";
-import { OperatorWatch } from "../../trust/crypto/operator-watch.ts";
 import { SoftwareAuthenticator } from "../support/authenticator.ts";
 import { OperatorWorld } from "../support/operator-world.ts";
 

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { healthOf } from "../../console/reports/health.ts";
 import { nameReport } from "../../console/reports/name-report.ts";
-import { joinMesh } from "../../dist/client/node.js";
+import { joinMesh } from "../../dist/features/client/node.js";
 import { serveMesh } from "../../dist/index.js";
 import { openMesh } from "../support/embedded.ts";
 import { unloaded } from "../support/named.ts";

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { cpSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { createGateway, fileKeyStore, joinMesh } from "../../dist/client/node.js";
+import { createGateway, fileKeyStore, joinMesh } from "../../dist/features/client/node.js";
 import { serveMesh } from "../../dist/index.js";
 import type { Mesh, MeshServer } from "../../index.ts";
 import { Cable } from "../support/cable.ts";
@@ -14,7 +14,7 @@ import { startNamed, temporaryDirectory } from "../support/named.ts";
 
 const joinToken = "a-join-token-for-the-tests";
 const remoteKinds = { lamp: { joinToken }, bulb: { joinToken }, bell: { joinToken } };
-const CLIENT = new URL("../../dist/client/node.js", import.meta.url);
+const CLIENT = new URL("../../dist/features/client/node.js", import.meta.url);
 
 let mesh: Mesh;
 let server: MeshServer;

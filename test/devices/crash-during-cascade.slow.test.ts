@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { joinMesh } from "../../dist/client/node.js";
+import { joinMesh } from "../../dist/features/client/node.js";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import {
   outsideRecordOf,

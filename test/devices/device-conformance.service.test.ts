@@ -41,7 +41,7 @@ function installedPython() {
   if (python !== undefined) return python;
   python = devicePython();
   const source = join(directory, "source");
-  cpSync(pathOf("../../client/python"), source, { recursive: true });
+  cpSync(pathOf("../../features/client/python"), source, { recursive: true });
   const offline = ["--no-index", "--no-deps", "--no-build-isolation"];
   execFileSync(python, ["-m", "pip", "install", ...offline, "--target", site, source], {
     stdio: "pipe",

@@ -4,7 +4,7 @@ import { cpSync, readFileSync } from "node:fs";
 import { get } from "node:https";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
-import { createGateway, fileKeyStore, joinMesh } from "../../dist/client/node.js";
+import { createGateway, fileKeyStore, joinMesh } from "../../dist/features/client/node.js";
 import { serveMesh } from "../../dist/index.js";
 import { Cable } from "../support/cable.ts";
 import { selfSigned } from "../support/certificate.ts";

@@ -1,6 +1,6 @@
 // Real clients on simulated links, in virtual time: outages, sleeps, clock steps, aborts and restarts.
 import { expect, onTestFinished, test } from "vitest";
-import { defineKind } from "../../api/named/kind.ts";
+import { defineKind } from "../../base/api/named/kind.ts";
 import { simulatedFleet } from "../support/simulated-fleet.ts";
 
 const TOLERANCE_MS = 10;

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { openBrowser } from "../../bench/harness/browser.ts";
-import { joinMesh } from "../../dist/client/node.js";
+import { joinMesh } from "../../dist/features/client/node.js";
 import { serveMesh } from "../../dist/index.js";
 import { Cable } from "../support/cable.ts";
 import { createMesh, until } from "../support/mesh.ts";

@@ -1,7 +1,7 @@
 // A freeze before T withdraws the acts of outside agents, or says how many it could not stop.
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { joinMesh } from "../../dist/client/node.js";
+import { joinMesh } from "../../dist/features/client/node.js";
 import { serveMesh } from "../../dist/index.js";
 import { createMesh, until } from "../support/mesh.ts";
 import { say, startOtherSide } from "../support/other-side.ts";

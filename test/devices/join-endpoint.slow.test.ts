@@ -1,6 +1,6 @@
 // The join protocol over the mesh's WebSocket: messages, calls, resumption, and devices that misbehave.
 import { expect, test } from "vitest";
-import { encodeHeartbeat } from "../../api/protocol/heartbeat.ts";
+import { encodeHeartbeat } from "../../base/api/protocol/heartbeat.ts";
 import { isPrivate } from "../../console/http/join-route.ts";
 import { serveMesh } from "../../dist/index.js";
 import { selfSigned } from "../support/certificate.ts";

@@ -1,7 +1,7 @@
 // A flood from outside: what is rejected, in which order, and that control messages and memory are unaffected.
 import { expect, test } from "vitest";
-import { ready } from "../../api/actor/result.ts";
-import { URGENT_PER_SECOND } from "../../coordination/safeguards/urgent-share.ts";
+import { ready } from "../../base/api/actor/result.ts";
+import { URGENT_PER_SECOND } from "../../base/coordination/safeguards/urgent-share.ts";
 import { Count } from "../../mailbox/layout.ts";
 import { Guarded } from "../support/guarded.ts";
 import { twoThreads } from "../support/two-threads.ts";

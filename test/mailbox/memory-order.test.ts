@@ -2,8 +2,13 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { markPayloadEnded, SharedPayloads } from "../../actors/sending/shared-payloads.ts";
 import { gatesBytes, WaveGates } from "../../actors/thread/wave-gate.ts";
-import { waitGraphBytes } from "../../coordination/deadlocks/wait-edges.ts";
-import { WaitGraph } from "../../coordination/deadlocks/wait-graph.ts";
+import { waitGraphBytes } from "../../base/coordination/deadlocks/wait-edges.ts";
+import { WaitGraph } from "../../base/coordination/deadlocks/wait-graph.ts";
+import {
+  RECENT_LINES,
+  RecentLog,
+  recentLogMemory,
+} from "../../base/platform/logging/recent-log.ts";
 import { CycleCounters, readCounts } from "../../mailbox/cycle-counters.ts";
 import { lieDown, ringDoorbell } from "../../mailbox/doorbell.ts";
 import { FRAME_HASH, FRAME_LENGTH } from "../../mailbox/frame.ts";
@@ -11,7 +16,6 @@ import * as Frame from "../../mailbox/frame-fields.ts";
 import * as Layout from "../../mailbox/layout.ts";
 import { Ring, ringBytes } from "../../mailbox/ring.ts";
 import { progressWords, SectorProgress } from "../../operations/sector/sector-progress.ts";
-import { RECENT_LINES, RecentLog, recentLogMemory } from "../../platform/logging/recent-log.ts";
 import { isQuiet } from "../../storage/freeze/freeze-barrier.ts";
 import { MemoryTrace, reads, writes } from "../support/memory-order.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { emptyNursery } from "../../platform/minor-gc-trigger.ts";
+import { emptyNursery } from "../../base/platform/minor-gc-trigger.ts";
 
 // As if another thread always cleared the flag first.
 const setFlags = vi.hoisted(() => vi.fn());

@@ -1,8 +1,8 @@
 // Agents forward their messages while more arrive from outside than there is capacity for: the run still finishes.
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import type { ActorRef } from "../../api/actor/ref.ts";
+import { type Behavior, defineAgent } from "../../base/api/actor/behavior.ts";
+import type { ActorRef } from "../../base/api/actor/ref.ts";
 import { twoThreads } from "../support/two-threads.ts";
 
 const AGENTS = 8;

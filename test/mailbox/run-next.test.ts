@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { DeadLetterCode } from "../../actors/sending/dead-letter-code.ts";
 import { viewMemory } from "../../actors/thread/memory.ts";
-import { defineAgent } from "../../api/actor/behavior.ts";
+import { defineAgent } from "../../base/api/actor/behavior.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { CONTROL_CURRENT, CONTROL_EPOCH, Count } from "../../mailbox/layout.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";

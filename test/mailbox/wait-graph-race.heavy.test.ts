@@ -3,11 +3,11 @@
 // anything).
 import { Worker } from "node:worker_threads";
 import { describe, expect, test } from "vitest";
-import { waitGraphBytes } from "../../coordination/deadlocks/wait-edges.ts";
+import { waitGraphBytes } from "../../base/coordination/deadlocks/wait-edges.ts";
 
 const ROUNDS = 1_000;
 const SIZE = { rows: 2, threads: 2, edgesPerThread: 4 };
-const GRAPH = new URL("../../dist/coordination/deadlocks/wait-graph.js", import.meta.url).href;
+const GRAPH = new URL("../../dist/base/coordination/deadlocks/wait-graph.js", import.meta.url).href;
 
 /** What both workers run: `self` is thread and actor at once. */
 const SCRIPT = `

@@ -2,8 +2,8 @@
 import { cpSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { agentsInScope } from "../../dist/coordination/topology/address.js";
-import { KeyStore } from "../../dist/trust/keys/key-store.js";
+import { agentsInScope } from "../../dist/base/coordination/topology/address.js";
+import { KeyStore } from "../../dist/base/trust/keys/key-store.js";
 import { agentModule, call, createMesh } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
 import { clusterOf, member, SCALED, site } from "../support/next-owner.ts";

@@ -2,8 +2,8 @@
 import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { createTopology } from "../../coordination/topology/topology.ts";
-import { restoreTokenFloor } from "../../trust/authority/token-floor.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
+import { restoreTokenFloor } from "../../base/trust/authority/token-floor.ts";
 import { copyOfData } from "../support/fixtures.ts";
 import { agentModule, createMesh } from "../support/mesh.ts";
 

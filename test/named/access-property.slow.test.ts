@@ -5,8 +5,8 @@ import { Readable } from "node:stream";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { testMesh } from "../../dist/testing/index.js";
-import { Access } from "../../network/web/access.ts";
-import { postRoute } from "../../network/web/post-route.ts";
+import { Access } from "../../features/network/web/access.ts";
+import { postRoute } from "../../features/network/web/post-route.ts";
 import { board, ledger, plainBoard } from "../agents/access-kinds.mjs";
 
 const USERS = ["ada", "bob", "eve"];

@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
 import { describe, expect, test } from "vitest";
-import { Verb } from "../../named/calls/protocol.ts";
+import { Verb } from "../../features/named/calls/protocol.ts";
 import { createMesh, until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
 

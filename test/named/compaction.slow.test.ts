@@ -4,11 +4,11 @@ import { join } from "node:path";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { hashOf } from "../../actors/thread/names.ts";
-import { openSqliteStore } from "../../dist/named/stores/sqlite-store.js";
-import { createRecord } from "../../named/state/record.ts";
-import { FIRST_ROWS } from "../../named/stores/dump.ts";
-import { MemoryStore } from "../../named/stores/memory-store.ts";
-import { appendWrites, CLEAR_ROWS, KEEP_ROWS } from "../../named/stores/row-writes.ts";
+import { openSqliteStore } from "../../dist/features/named/stores/sqlite-store.js";
+import { createRecord } from "../../features/named/state/record.ts";
+import { FIRST_ROWS } from "../../features/named/stores/dump.ts";
+import { MemoryStore } from "../../features/named/stores/memory-store.ts";
+import { appendWrites, CLEAR_ROWS, KEEP_ROWS } from "../../features/named/stores/row-writes.ts";
 import { temporaryDirectory } from "../support/named.ts";
 
 const NAMES = Array.from({ length: 12 }, (_, i) => `a:${i}`);

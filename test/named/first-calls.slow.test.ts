@@ -2,9 +2,9 @@
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { hashOf } from "../../actors/thread/names.ts";
-import { NameFilter } from "../../named/stores/name-filter.ts";
-import { packAgents, unpackAgents } from "../../named/stores/packed-agents.ts";
-import { openSqliteStore } from "../../named/stores/sqlite-store.ts";
+import { NameFilter } from "../../features/named/stores/name-filter.ts";
+import { packAgents, unpackAgents } from "../../features/named/stores/packed-agents.ts";
+import { openSqliteStore } from "../../features/named/stores/sqlite-store.ts";
 import { until } from "../support/mesh.ts";
 import { run, startNamed, temporaryDirectory } from "../support/named.ts";
 import { stored } from "../support/store-contract.ts";

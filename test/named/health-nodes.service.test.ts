@@ -1,7 +1,7 @@
 // Health and routes by name across two nodes, with a real PostgreSQL.
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { joinMesh } from "../../dist/client/node.js";
+import { joinMesh } from "../../dist/features/client/node.js";
 import { serveMesh } from "../../dist/index.js";
 import { createMesh, until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { connect, createServer as createTcpServer } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { connectMesh } from "../../dist/client/node.js";
+import { connectMesh } from "../../dist/features/client/node.js";
 import { attachMesh } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
 import { bytesOf, folder } from "../agents/file-kinds.mjs";

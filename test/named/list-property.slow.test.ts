@@ -3,8 +3,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { testMesh } from "../../dist/testing/index.js";
-import { meets, parseWhere } from "../../named/queries/conditions.ts";
-import { WhereIndex } from "../../named/watches/lists/where-index.ts";
+import { meets, parseWhere } from "../../features/named/queries/conditions.ts";
+import { WhereIndex } from "../../features/named/watches/lists/where-index.ts";
 import { thread } from "../agents/list-kinds.mjs";
 
 const USERS = ["ada", "bob", "server"];

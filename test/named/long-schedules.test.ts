@@ -1,8 +1,8 @@
 // Schedules and tables that are too large for one record or one transaction, in virtual time.
 import { expect, onTestFinished, test } from "vitest";
+import { seededRandom } from "../../base/platform/clock.ts";
 import { defineKind, table } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
-import { seededRandom } from "../../platform/clock.ts";
 
 async function start(kind, options = {}) {
   const mesh = await testMesh({ kinds: { it: defineKind(kind) }, log: "silent", ...options });

@@ -2,11 +2,11 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished } from "vitest";
+import { schemaSql } from "../../base/platform/databases/postgres-migrations.ts";
+import { readStore } from "../../base/platform/databases/store-plan.ts";
 import { createMesh, readCut } from "../../dist/index.js";
-import { AGENTS_SCHEMA } from "../../named/stores/postgres-schema.ts";
-import { PostgresStore } from "../../named/stores/postgres-store.ts";
-import { schemaSql } from "../../platform/databases/postgres-migrations.ts";
-import { readStore } from "../../platform/databases/store-plan.ts";
+import { AGENTS_SCHEMA } from "../../features/named/stores/postgres-schema.ts";
+import { PostgresStore } from "../../features/named/stores/postgres-store.ts";
 import { Bank } from "../support/bank.ts";
 import { Cable } from "../support/cable.ts";
 import { until } from "../support/mesh.ts";

@@ -1,9 +1,9 @@
 // Random transfers by ordinary actions, with refusals and refunds, while workers or the process crash.
 // `LEDGER_SEEDS=1000 npx vitest run ordinary-ledger` tries more.
 import { expect, test } from "vitest";
+import { seededRandom } from "../../base/platform/clock.ts";
 import { defineKind, refuse } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
-import { seededRandom } from "../../platform/clock.ts";
 
 const FIRST_SEED = Number(process.env.SEED ?? 1) * 10_000;
 const SEEDS = Array.from(

@@ -1,9 +1,9 @@
 // Of several concurrent steps and tools, exactly the one that has changed the state counts as changing, by whatever reference.
 import { expect, test } from "vitest";
-import { StateCodec } from "../../named/state/state-codec.ts";
-import { seededRandom } from "../../platform/clock.ts";
-import { Deferred } from "../../platform/promises.ts";
-import { turnOfEventLoop } from "../../platform/scheduler.ts";
+import { seededRandom } from "../../base/platform/clock.ts";
+import { Deferred } from "../../base/platform/promises.ts";
+import { turnOfEventLoop } from "../../base/platform/scheduler.ts";
+import { StateCodec } from "../../features/named/state/state-codec.ts";
 import { branchesOf, runBranches } from "../support/parallel-steps.ts";
 import { start, tool } from "../support/runs.ts";
 

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { WebSocket } from "ws";
-import { applyEdits, EditType } from "../../api/protocol/edits.ts";
+import { applyEdits, EditType } from "../../base/api/protocol/edits.ts";
 import { createMesh, type MeshWithKinds } from "../../dist/index.js";
 import { commandLine, newDirectory, openMesh } from "../support/embedded.ts";
 import { serve } from "../support/served-clients.ts";

@@ -3,11 +3,11 @@ import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";
-import { Catalog } from "../../named/catalog.ts";
-import { StateCodec } from "../../named/state/state-codec.ts";
-import { MemoryStore } from "../../named/stores/memory-store.ts";
-import { stoppedPorts } from "../../named/transfer/stopped-ports.ts";
-import { agentTransfer } from "../../named/transfer/transfer.ts";
+import { Catalog } from "../../features/named/catalog.ts";
+import { StateCodec } from "../../features/named/state/state-codec.ts";
+import { MemoryStore } from "../../features/named/stores/memory-store.ts";
+import { stoppedPorts } from "../../features/named/transfer/stopped-ports.ts";
+import { agentTransfer } from "../../features/named/transfer/transfer.ts";
 import { commandLine } from "../support/embedded.ts";
 import { kindsModule, startNamed, temporaryDirectory } from "../support/named.ts";
 

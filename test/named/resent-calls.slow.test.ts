@@ -3,7 +3,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { defineKind, table } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
-import { hasRows } from "../../named/state/record.ts";
+import { hasRows } from "../../features/named/state/record.ts";
 
 const tally = defineKind({
   state: (key) => ({ sum: 0, lines: key === "large" ? Array(200).fill("a long line") : [] }),

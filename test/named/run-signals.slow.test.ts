@@ -2,7 +2,11 @@
 import { describe, expect, test } from "vitest";
 import { z } from "zod";
 import { defineKind, signal } from "../../dist/index.js";
-import { publishedKinds, storedFeatures, supports } from "../../named/calls/code-features.ts";
+import {
+  publishedKinds,
+  storedFeatures,
+  supports,
+} from "../../features/named/calls/code-features.ts";
 import { down, start as startJob } from "../support/runs.ts";
 
 const MINUTE_MS = 60_000;

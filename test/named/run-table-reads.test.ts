@@ -1,7 +1,7 @@
 // A row may be in memory in a run's first attempt, and only in the store in its replay.
 import { expect, test, vi } from "vitest";
+import { turnOfEventLoop } from "../../base/platform/scheduler.ts";
 import { table } from "../../dist/index.js";
-import { turnOfEventLoop } from "../../platform/scheduler.ts";
 import { start, tool } from "../support/runs.ts";
 
 const definition = { tables: { stock: table() }, idleMs: 1000 };

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { context, trace } from "@opentelemetry/api";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { connectMesh } from "../../dist/client/node.js";
+import { connectMesh } from "../../dist/features/client/node.js";
 import { attachMesh } from "../../dist/index.js";
 import { takeSpans } from "../agents/traced-kinds.mjs";
 import { startChatServer } from "../support/chat-server.ts";

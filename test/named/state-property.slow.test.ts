@@ -1,8 +1,8 @@
 // `STATE_SEEDS=200 npx vitest run test/named/state-property.slow` tries more.
 import { deserialize, serialize } from "node:v8";
 import { expect, test } from "vitest";
+import { seededRandom } from "../../base/platform/clock.ts";
 import { testMesh } from "../../dist/testing/index.js";
-import { seededRandom } from "../../platform/clock.ts";
 import { board, change, digestOf, firstState } from "../agents/state-kinds.mjs";
 
 const FIRST_SEED = Number(process.env.SEED ?? 1) * 1000;

@@ -1,9 +1,9 @@
 // A step that changes its action's transaction fails the run, and no other step does.
 // biome-ignore-all lint/suspicious/noAssignInExpressions: one-line steps
 import { expect, test } from "vitest";
+import { Deferred } from "../../base/platform/promises.ts";
+import { turnOfEventLoop } from "../../base/platform/scheduler.ts";
 import { table } from "../../dist/index.js";
-import { Deferred } from "../../platform/promises.ts";
-import { turnOfEventLoop } from "../../platform/scheduler.ts";
 import { account, callsTools, down, start, useTools } from "../support/runs.ts";
 
 const definition = { state: () => ({ count: 0 }), tables: { rows: table() } };

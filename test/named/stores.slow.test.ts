@@ -2,8 +2,8 @@ import { copyFileSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { MemoryStore } from "../../named/stores/memory-store.ts";
-import { openSqliteStore } from "../../named/stores/sqlite-store.ts";
+import { MemoryStore } from "../../features/named/stores/memory-store.ts";
+import { openSqliteStore } from "../../features/named/stores/sqlite-store.ts";
 import { recordsOf, storeContract, stored } from "../support/store-contract.ts";
 
 const root = mkdtempSync(join(tmpdir(), "mesh-stores-"));

@@ -3,8 +3,8 @@
 // signals, children, parallel steps and schedules are replayed at every await, and compared with undisturbed ones.
 // `WORKFLOW_SEEDS=500 npx vitest run test/named/workflows.slow` tries more.
 import { expect, test } from "vitest";
+import { seededRandom } from "../../base/platform/clock.ts";
 import { testMesh } from "../../dist/testing/index.js";
-import { seededRandom } from "../../platform/clock.ts";
 import * as kinds from "../agents/workflow-kinds.mjs";
 import { plansOf, play } from "../support/signalled-runs.ts";
 import { outcomesOf, travel, tripsOf } from "../support/trips.ts";

@@ -1,7 +1,7 @@
 // Nodes with journals in virtual time: an acknowledged message is in its agent's state, whichever node dies.
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { NodeEndpoint } from "../../network/nodes/gateway/node-endpoint.ts";
-import { LocalJournal } from "../../network/nodes/replication/local-journal.ts";
+import type { NodeEndpoint } from "../../features/network/nodes/gateway/node-endpoint.ts";
+import { LocalJournal } from "../../features/network/nodes/replication/local-journal.ts";
 import { printedSeed } from "../support/mesh.ts";
 import { type NodeStormOptions, type NodeStormOutcome, nodeStorm } from "../support/node-storm.ts";
 import { sizeOf } from "../support/release-check.ts";

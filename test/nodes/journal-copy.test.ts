@@ -2,21 +2,21 @@ import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { createTopology } from "../../coordination/topology/topology.ts";
-import { JOURNAL_BATCHES, JOURNAL_CONTROL_WORDS, JOURNAL_COPIED } from "../../mailbox/layout.ts";
-import { PayloadCodec } from "../../mailbox/values/payload.ts";
-import type { NodeEndpoint } from "../../network/nodes/gateway/node-endpoint.ts";
-import type { SectorLeases } from "../../network/nodes/leases/sector-leases.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
+import type { NodeEndpoint } from "../../features/network/nodes/gateway/node-endpoint.ts";
+import type { SectorLeases } from "../../features/network/nodes/leases/sector-leases.ts";
 import {
   decodeRecord,
   encodeRecord,
   JournalReplicator,
   previousDigestIn,
-} from "../../network/nodes/replication/journal-replicator.ts";
-import { OrphanedJournals } from "../../network/nodes/replication/orphaned-journals.ts";
-import { SectorStates } from "../../network/nodes/replication/sector-states.ts";
-import { SharedConfigStore } from "../../network/nodes/replication/shared-config-store.ts";
-import { entryDigest } from "../../network/nodes/transport/signed-bus.ts";
+} from "../../features/network/nodes/replication/journal-replicator.ts";
+import { OrphanedJournals } from "../../features/network/nodes/replication/orphaned-journals.ts";
+import { SectorStates } from "../../features/network/nodes/replication/sector-states.ts";
+import { SharedConfigStore } from "../../features/network/nodes/replication/shared-config-store.ts";
+import { entryDigest } from "../../features/network/nodes/transport/signed-bus.ts";
+import { JOURNAL_BATCHES, JOURNAL_CONTROL_WORDS, JOURNAL_COPIED } from "../../mailbox/layout.ts";
+import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { openJournalFiles } from "../../storage/journal/journal-files.ts";
 import { segmentName } from "../../storage/journal/journal-segments.ts";
 import { isCopied, JournalTail } from "../../storage/journal/journal-tail.ts";

@@ -1,16 +1,19 @@
 // Questions to people while the asking agents move between nodes, and nodes join and leave.
 
 import { assert, beforeEach, describe, test } from "vitest";
-import type { MeshError } from "../../api/actor/errors.ts";
-import type { AdapterService } from "../../api/mesh/agent-api.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { InboxItem } from "../../api/services/conflict-api.ts";
-import { promised } from "../../api/services/conflict-log.ts";
-import { attend } from "../../network/adapters/human/human-agent.ts";
-import { type DistributedInbox, distributedInbox } from "../../network/nodes/services/inbox.ts";
-import { systemClock } from "../../platform/clock.ts";
-import { createLog } from "../../platform/logging/log.ts";
-import { systemLater } from "../../platform/scheduler.ts";
+import type { MeshError } from "../../base/api/actor/errors.ts";
+import type { AdapterService } from "../../base/api/mesh/agent-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { InboxItem } from "../../base/api/services/conflict-api.ts";
+import { promised } from "../../base/api/services/conflict-log.ts";
+import { systemClock } from "../../base/platform/clock.ts";
+import { createLog } from "../../base/platform/logging/log.ts";
+import { systemLater } from "../../base/platform/scheduler.ts";
+import { attend } from "../../features/network/adapters/human/human-agent.ts";
+import {
+  type DistributedInbox,
+  distributedInbox,
+} from "../../features/network/nodes/services/inbox.ts";
 import { ConflictRecorder } from "../../supervisors/conflicts/conflict-recorder.ts";
 import { QuestionInbox } from "../../supervisors/conflicts/human-inbox.ts";
 import { MemoryLog } from "../../supervisors/conflicts/store/memory-log.ts";

@@ -1,8 +1,8 @@
 // Stopped and quarantined agents, and their watches, while sectors move between nodes in virtual time.
 import { expect, test } from "vitest";
-import { defineAgent } from "../../api/actor/behavior.ts";
-import { ready } from "../../api/actor/result.ts";
-import { AGENT_STATES, STOPPED } from "../../coordination/registry/agent-state.ts";
+import { defineAgent } from "../../base/api/actor/behavior.ts";
+import { ready } from "../../base/api/actor/result.ts";
+import { AGENT_STATES, STOPPED } from "../../base/coordination/registry/agent-state.ts";
 import { JournalDisk } from "../../testing/simulator/journal-disk.ts";
 import { SeededRandom } from "../../testing/simulator/random.ts";
 import { NodeServer } from "../support/node-network.ts";

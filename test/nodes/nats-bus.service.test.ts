@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
-import { openJetStream } from "../../network/nodes/jetstream/jetstream-store.ts";
-import { openBus } from "../../network/nodes/open-bus.ts";
-import { openMessaging } from "../../network/nodes/transport/nats-messaging.ts";
-import type { NodeBus } from "../../network/nodes/transport/node-bus.ts";
+import { openJetStream } from "../../features/network/nodes/jetstream/jetstream-store.ts";
+import { openBus } from "../../features/network/nodes/open-bus.ts";
+import { openMessaging } from "../../features/network/nodes/transport/nats-messaging.ts";
+import type { NodeBus } from "../../features/network/nodes/transport/node-bus.ts";
 import { NatsServer } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 

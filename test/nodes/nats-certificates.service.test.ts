@@ -2,7 +2,7 @@ import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, assert, beforeAll, describe } from "vitest";
-import { TierCertificates, type TierRequest } from "../../trust/keys/tier-certificates.ts";
+import { TierCertificates, type TierRequest } from "../../base/trust/keys/tier-certificates.ts";
 import { testWith } from "../support/programs.ts";
 import { pingServer, startTlsServer, type TlsServer } from "../support/tls-server.ts";
 

@@ -1,5 +1,5 @@
 import { expect, onTestFinished } from "vitest";
-import { connectNats } from "../../platform/nats-transport.ts";
+import { connectNats } from "../../base/platform/nats-transport.ts";
 import { NatsServer } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Kvm } from "@nats-io/kv";
 import { connect, headers } from "@nats-io/transport-node";
 import { expect, onTestFinished } from "vitest";
-import { openBus } from "../../network/nodes/open-bus.ts";
+import { openBus } from "../../features/network/nodes/open-bus.ts";
 import { createMesh } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
 import { NatsServer } from "../support/nats-server.ts";

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { connectNats } from "../../platform/nats-transport.ts";
+import { connectNats } from "../../base/platform/nats-transport.ts";
 
 async function plainServer(info = {}) {
   const seen = { connections: 0, closed: 0, text: "" };

@@ -1,8 +1,8 @@
 // Agents on two nodes send each other more than the queues can hold, and none waits forever.
 import { expect, test } from "vitest";
-import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import { REJECTED } from "../../api/actor/receipt.ts";
-import type { ActorRef } from "../../api/actor/ref.ts";
+import { type Behavior, defineAgent } from "../../base/api/actor/behavior.ts";
+import { REJECTED } from "../../base/api/actor/receipt.ts";
+import type { ActorRef } from "../../base/api/actor/ref.ts";
 import { shapeOf } from "../../testing/simulator/shape.ts";
 import { NodeFleet } from "../support/node-fleet.ts";
 

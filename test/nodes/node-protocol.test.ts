@@ -1,8 +1,8 @@
 // A node and one of another protocol, in virtual time. The other node is only its records.
 import { expect, test } from "vitest";
-import { defineAgent } from "../../api/actor/behavior.ts";
-import { ready } from "../../api/actor/result.ts";
-import { NODE_PROTOCOL } from "../../network/nodes/leases/lease-records.ts";
+import { defineAgent } from "../../base/api/actor/behavior.ts";
+import { ready } from "../../base/api/actor/result.ts";
+import { NODE_PROTOCOL } from "../../features/network/nodes/leases/lease-records.ts";
 import { SeededRandom } from "../../testing/simulator/random.ts";
 import { NodeServer } from "../support/node-network.ts";
 import { meshWorld, passUntil } from "../support/simulated-mesh.ts";

@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { connectMesh } from "../../dist/client/node.js";
+import { connectMesh } from "../../dist/features/client/node.js";
 import { attachMesh, createMesh } from "../../dist/index.js";
 import { Cable } from "../support/cable.ts";
 import { until } from "../support/mesh.ts";

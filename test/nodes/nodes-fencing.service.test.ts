@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
 import { expect, onTestFinished } from "vitest";
-import { openBus } from "../../network/nodes/open-bus.ts";
+import { openBus } from "../../features/network/nodes/open-bus.ts";
 import { Cable } from "../support/cable.ts";
 import { count, NodeProcess, sectorsOf } from "../support/mesh-node.ts";
 import { NatsServer } from "../support/nats-server.ts";

@@ -2,9 +2,9 @@
 import { Kvm } from "@nats-io/kv";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { afterAll, beforeAll, describe, expect } from "vitest";
+import { openBus } from "../../features/network/nodes/open-bus.ts";
+import { streamedSubject } from "../../features/network/nodes/transport/frame-stream.ts";
 import { createMesh, type MeshStatus } from "../../index.ts";
-import { openBus } from "../../network/nodes/open-bus.ts";
-import { streamedSubject } from "../../network/nodes/transport/frame-stream.ts";
 import { SILENT } from "../../testing/simulator/simulation.ts";
 import { Cable } from "../support/cable.ts";
 import { until } from "../support/mesh.ts";

@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, vi } from "vitest";
-import { connectMesh } from "../../dist/client/node.js";
+import { connectMesh } from "../../dist/features/client/node.js";
 import { attachMesh, createMesh, readCut, serveMesh } from "../../dist/index.js";
 import { Cable } from "../support/cable.ts";
 import { until } from "../support/mesh.ts";

@@ -2,10 +2,10 @@
 import { Kvm } from "@nats-io/kv";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { afterAll, assert, beforeAll, describe } from "vitest";
+import { ephemeralConductor } from "../../base/trust/authority/session-issuer.ts";
+import { verifyEvidence } from "../../base/trust/crypto/evidence.ts";
+import { signWord } from "../../base/trust/crypto/signed-message.ts";
 import type { Answer, Incident, MeshStatus } from "../../index.ts";
-import { ephemeralConductor } from "../../trust/authority/session-issuer.ts";
-import { verifyEvidence } from "../../trust/crypto/evidence.ts";
-import { signWord } from "../../trust/crypto/signed-message.ts";
 import { RevokedNodes } from "../proofs/revoked-nodes.ts";
 import { until } from "../support/mesh.ts";
 import { NodeProcess } from "../support/mesh-node.ts";

@@ -1,11 +1,11 @@
 // The policy that every connection to PostgreSQL follows.
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
-import { lockNode } from "../../platform/databases/node-lock.ts";
-import { PgClient } from "../../platform/databases/postgres.ts";
-import { PgPool } from "../../platform/databases/postgres-pool.ts";
-import { connectionConfig } from "../../platform/databases/store-connection.ts";
-import { readStore } from "../../platform/databases/store-plan.ts";
+import { lockNode } from "../../base/platform/databases/node-lock.ts";
+import { PgClient } from "../../base/platform/databases/postgres.ts";
+import { PgPool } from "../../base/platform/databases/postgres-pool.ts";
+import { connectionConfig } from "../../base/platform/databases/store-connection.ts";
+import { readStore } from "../../base/platform/databases/store-plan.ts";
 import { Cable } from "../support/cable.ts";
 import { OWNER, OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";

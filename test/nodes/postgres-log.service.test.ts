@@ -12,9 +12,9 @@ import {
   type LogExpectation,
   promised,
   type Verification,
-} from "../../api/services/conflict-log.ts";
-import { schemaSql } from "../../platform/databases/postgres-migrations.ts";
-import { readStore, type StorePlan } from "../../platform/databases/store-plan.ts";
+} from "../../base/api/services/conflict-log.ts";
+import { schemaSql } from "../../base/platform/databases/postgres-migrations.ts";
+import { readStore, type StorePlan } from "../../base/platform/databases/store-plan.ts";
 import { PostgresConnections } from "../../supervisors/conflicts/store/postgres-connections.ts";
 import { PostgresLog } from "../../supervisors/conflicts/store/postgres-log.ts";
 import { LOG_SCHEMA, SCHEMA_VERSION } from "../../supervisors/conflicts/store/postgres-schema.ts";

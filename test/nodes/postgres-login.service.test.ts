@@ -2,9 +2,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
+import { readStore } from "../../base/platform/databases/store-plan.ts";
 import { checkPostgres } from "../../console/cli/start/server-checks.ts";
 import { createMesh } from "../../dist/index.js";
-import { readStore } from "../../platform/databases/store-plan.ts";
 import { temporaryDirectory } from "../support/named.ts";
 import { NatsServer } from "../support/nats-server.ts";
 import { PostgresServer } from "../support/postgres-server.ts";

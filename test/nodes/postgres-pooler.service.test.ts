@@ -1,8 +1,8 @@
 // The conflict log, the node lock and the store of named agents behind a real PgBouncer in transaction mode.
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished } from "vitest";
-import { PostgresStore } from "../../named/stores/postgres-store.ts";
-import { readStore } from "../../platform/databases/store-plan.ts";
+import { readStore } from "../../base/platform/databases/store-plan.ts";
+import { PostgresStore } from "../../features/named/stores/postgres-store.ts";
 import { PostgresLog } from "../../supervisors/conflicts/store/postgres-log.ts";
 import { conflict } from "../support/conflict-log-contract.ts";
 import { until } from "../support/mesh.ts";

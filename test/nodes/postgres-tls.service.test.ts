@@ -4,9 +4,9 @@ import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect } from "vitest";
-import { PgClient } from "../../platform/databases/postgres.ts";
-import { connectionConfig, storeError } from "../../platform/databases/store-connection.ts";
-import { readStore } from "../../platform/databases/store-plan.ts";
+import { PgClient } from "../../base/platform/databases/postgres.ts";
+import { connectionConfig, storeError } from "../../base/platform/databases/store-connection.ts";
+import { readStore } from "../../base/platform/databases/store-plan.ts";
 import { PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
 

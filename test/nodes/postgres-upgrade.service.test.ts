@@ -1,7 +1,7 @@
 // Tables of an earlier version in a real PostgreSQL, with entries in them.
 import { afterAll, beforeAll, expect } from "vitest";
-import { schemaSql } from "../../platform/databases/postgres-migrations.ts";
-import { readStore, type StorePlan } from "../../platform/databases/store-plan.ts";
+import { schemaSql } from "../../base/platform/databases/postgres-migrations.ts";
+import { readStore, type StorePlan } from "../../base/platform/databases/store-plan.ts";
 import { PostgresLog } from "../../supervisors/conflicts/store/postgres-log.ts";
 import { LOG_SCHEMA, SCHEMA_VERSION } from "../../supervisors/conflicts/store/postgres-schema.ts";
 import { conflict } from "../support/conflict-log-contract.ts";

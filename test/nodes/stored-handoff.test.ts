@@ -1,8 +1,8 @@
 // A stored handoff with an interrupted turn, as the server and the leaving node's disk have it.
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { DiskSectors } from "../../network/nodes/replication/disk-sectors.ts";
-import { HandoffState } from "../../network/nodes/replication/handoff-state.ts";
+import { DiskSectors } from "../../features/network/nodes/replication/disk-sectors.ts";
+import { HandoffState } from "../../features/network/nodes/replication/handoff-state.ts";
 
 const FIXTURE = new URL("../fixtures/handoff/", import.meta.url);
 const SECTOR = 2;

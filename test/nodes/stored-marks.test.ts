@@ -1,6 +1,6 @@
 // The file `journal/database-mark`, with and without `sentCount`.
 import { expect, test } from "vitest";
-import { readMark } from "../../network/nodes/postgres/mark-file.ts";
+import { readMark } from "../../features/network/nodes/postgres/mark-file.ts";
 import { fixturePath } from "../support/fixtures.ts";
 
 test("a mark without sentCount has sent nothing beyond its count", () => {

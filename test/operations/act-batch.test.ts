@@ -1,7 +1,7 @@
 // The acts of fixed agents at T, step by step on one thread.
 import { expect, test } from "vitest";
 import { viewMemory } from "../../actors/thread/memory.ts";
-import { defineAgent } from "../../api/actor/behavior.ts";
+import { defineAgent } from "../../base/api/actor/behavior.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";

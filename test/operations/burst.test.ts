@@ -1,6 +1,6 @@
 // Acts that send something, and their receivers, step by step on one thread.
 import { describe, expect, test } from "vitest";
-import { defineAgent } from "../../api/actor/behavior.ts";
+import { defineAgent } from "../../base/api/actor/behavior.ts";
 import { completeSupervision } from "../../supervisors/restart.ts";
 import { largeOperation, SAVED, upTo } from "../support/large-operation.ts";
 

@@ -1,6 +1,6 @@
 // How the mesh chooses T for agents that keep their worker busy. The real planner runs in virtual time.
 import { describe, expect, test } from "vitest";
-import { defineAgent } from "../../api/actor/behavior.ts";
+import { defineAgent } from "../../base/api/actor/behavior.ts";
 import { openPredictor } from "../../operations/sector/lead-times.ts";
 import { JournalDisk } from "../../testing/simulator/journal-disk.ts";
 import { SeededRandom } from "../../testing/simulator/random.ts";

@@ -1,8 +1,8 @@
 // Which agent gets a delegated task, when agents differ in speed, hang, time out and recover. Time is virtual.
 import { describe, expect, test } from "vitest";
+import { Deferred } from "../../base/platform/promises.ts";
 import { defineAgent, defineKind, ready } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
-import { Deferred } from "../../platform/promises.ts";
 
 const TIMED_OUT = "timed out";
 const FAILS = "fails";

@@ -1,6 +1,6 @@
 // What sectors do with their part of an operation, step by step on one thread.
 import { describe, expect, test } from "vitest";
-import { QUARANTINED } from "../../coordination/registry/agent-state.ts";
+import { QUARANTINED } from "../../base/coordination/registry/agent-state.ts";
 import { FRAME_DATA } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";

@@ -1,10 +1,10 @@
 // The path of an operation down the tree and back, as reported by mesh.traces and the command.
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { systemClock, wallOffsetMs } from "../../base/platform/clock.ts";
 import { COMMANDS } from "../../console/cli/commands.ts";
 import { meshCommandNamed, runOnMesh } from "../../console/command/line.ts";
 import { createStyle } from "../../console/terminal/style.ts";
 import type { Mesh, OperationTrace } from "../../index.ts";
-import { systemClock, wallOffsetMs } from "../../platform/clock.ts";
 import { until } from "../support/mesh.ts";
 import { AGENTS, onlyFast, start } from "../support/punctual.ts";
 

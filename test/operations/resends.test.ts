@@ -1,6 +1,6 @@
 // An operation payload that was corrupted in transit is held and resent.
 import { expect, test } from "vitest";
-import { conflictPriority, suggestStrategy } from "../../coordination/conflicts/conflict.ts";
+import { conflictPriority, suggestStrategy } from "../../base/coordination/conflicts/conflict.ts";
 import { FRAME_DATA } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { Gather } from "../../operations/orchestrator/gather.ts";

@@ -2,10 +2,10 @@
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { DAY_MS, HOUR_MS } from "../../base/coordination/kpis/kpi-history.ts";
+import { KpiShares } from "../../base/coordination/kpis/kpi-shares.ts";
+import { KpiStats } from "../../base/coordination/kpis/kpis.ts";
 import { healthOf } from "../../console/reports/health.ts";
-import { DAY_MS, HOUR_MS } from "../../coordination/kpis/kpi-history.ts";
-import { KpiShares } from "../../coordination/kpis/kpi-shares.ts";
-import { KpiStats } from "../../coordination/kpis/kpis.ts";
 import { KpiFiles } from "../../runtime/data/kpi-files.ts";
 import { startMesh } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";

@@ -3,13 +3,13 @@ import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { viewMemory } from "../../actors/thread/memory.ts";
-import { moveArrivals } from "../../coordination/prediction/arrival-move.ts";
+import { moveArrivals } from "../../base/coordination/prediction/arrival-move.ts";
 import {
   createPredictor,
   type Predictor,
   predictorBytes,
-} from "../../coordination/prediction/prediction.ts";
-import { Profiles } from "../../named/loading/profiles.ts";
+} from "../../base/coordination/prediction/prediction.ts";
+import { Profiles } from "../../features/named/loading/profiles.ts";
 import { openPredictor } from "../../operations/sector/lead-times.ts";
 import { barePlan } from "../../runtime/config/bare-plan.ts";
 

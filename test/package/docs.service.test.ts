@@ -22,7 +22,7 @@ import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, assert, beforeAll, describe } from "vitest";
-import { whyNoNamespaces } from "../../network/adapters/isolated/isolated-namespaces.ts";
+import { whyNoNamespaces } from "../../features/network/adapters/isolated/isolated-namespaces.ts";
 import { testWith } from "../support/programs.ts";
 import { type Block, blocksOf, fileName, PAGES, shape } from "../support/snippets.ts";
 

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { packageVersion } from "../../platform/version.ts";
+import { packageVersion } from "../../base/platform/version.ts";
 import { ROOT } from "../support/project.ts";
 import { consoleOf } from "../support/snippets.ts";
 

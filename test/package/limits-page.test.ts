@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
-import { readLimits } from "../../network/web/limits.ts";
+import { readLimits } from "../../features/network/web/limits.ts";
 import { ROOT } from "../support/project.ts";
 
 const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
@@ -46,7 +46,13 @@ test("every error code on the page exists", () => {
 });
 
 test("every option on the page is declared in the source", () => {
-  const reference = ["api", "client", "network/web", "ai", "coordination/topology"]
+  const reference = [
+    "base/api",
+    "features/client",
+    "features/network/web",
+    "features/ai",
+    "base/coordination/topology",
+  ]
     .flatMap((directory) =>
       readdirSync(join(ROOT, directory), { recursive: true, encoding: "utf8" }).map((name) =>
         join(directory, name),

@@ -11,7 +11,7 @@ const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 /** A layer imports only from those after it. A subfolder that is not listed belongs to its parent. "" is the root. */
 const LAYERS = [
   "",
-  "ai",
+  "features/ai",
   "console/cli",
   "console",
   "console/dashboard",
@@ -19,12 +19,14 @@ const LAYERS = [
   "testing/simulator",
   "testing/demo",
   "runtime",
-  "network/web",
-  "network/services",
-  "network/devices",
-  "network/nodes",
-  "network/adapters",
-  "named",
+  "features/network/web",
+  "features/network/services",
+  "features/network/devices",
+  "features/network/nodes",
+  "features/network/adapters",
+  "features/named",
+  "features/client",
+  "features/llm",
   "storage",
   "supervisors",
   "supervisors/conflicts",
@@ -32,13 +34,11 @@ const LAYERS = [
   "actors/inspection",
   "actors",
   "actors/thread",
-  "client",
-  "llm",
-  "trust",
-  "platform",
-  "api",
-  "api/protocol",
-  "coordination",
+  "base/trust",
+  "base/platform",
+  "base/api",
+  "base/api/protocol",
+  "base/coordination",
   "mailbox",
 ];
 /** The product code in the root. */
@@ -49,17 +49,17 @@ const NOT_PRODUCT = ["bench", "test", "docs", "examples", "scripts", ".ci"];
 const CONSOLE_IMPORTS = [
   "console",
   "console/dashboard",
-  "platform",
-  "api",
-  "api/protocol",
-  "coordination",
+  "base/platform",
+  "base/api",
+  "base/api/protocol",
+  "base/coordination",
 ];
 /** The most files that one import cycle may span, type imports included. */
 const MAX_CYCLE = 6;
 
 /** Code that gets time, randomness and I/O through ports, so that the simulator can run it. */
 const PURE =
-  /^(mailbox|coordination|api|actors|operations|supervisors(?!\/conflicts)|trust\/crypto|testing\/simulator)\//;
+  /^(mailbox|base\/coordination|base\/api|actors|operations|supervisors(?!\/conflicts)|base\/trust\/crypto|testing\/simulator)\//;
 /** The files there that use the machine: they run on main only, or own a file. */
 const PURE_EXCEPTIONS = [
   "supervisors/watchdog.ts",
@@ -69,9 +69,9 @@ const PURE_EXCEPTIONS = [
 ];
 const MACHINE_MODULES =
   /^(node:(worker_threads|timers|fs|net|tls|dgram|dns|https?|http2|child_process|cluster|process|readline|repl|tty)|piscina|pino)(\/|$)/;
-const CLOCK = "platform/clock.ts";
+const CLOCK = "base/platform/clock.ts";
 /** The client also runs in browsers, so it cannot use the clock of Node. */
-const CLIENT_CLOCK = "client/timers.ts";
+const CLIENT_CLOCK = "features/client/timers.ts";
 
 const VAGUE_NAMES = /^(utils?|helpers?|commons?|managers?|misc)$/i;
 // In pieces, so that this file does not find itself.
@@ -97,8 +97,9 @@ function visit(node, callback) {
 const lineAt = (text, offset) => text.slice(0, offset).split("\n").length;
 /** The layer of a file, or its top folder if that is no layer. */
 function folderOf(path) {
-  const [top, sub] = path.split("/").slice(0, -1);
-  return LAYERS.includes(`${top}/${sub}`) ? `${top}/${sub}` : (top ?? "");
+  const folders = path.split("/").slice(0, -1);
+  const enclosing = folders.map((_, index) => folders.slice(0, index + 1).join("/"));
+  return enclosing.findLast((folder) => LAYERS.includes(folder)) ?? folders[0] ?? "";
 }
 const isTest = (path) => path.endsWith(".test.ts");
 
@@ -216,8 +217,11 @@ describe("imports", () => {
   test("ai/ uses only the public API", () => {
     assertNone(
       ownImports
-        .filter(({ folder }) => folder === "ai")
-        .filter(({ target }) => !/^(ai\/|api\/|client\/react\.ts$)/.test(target))
+        .filter(({ folder }) => folder === "features/ai")
+        .filter(
+          ({ target }) =>
+            !/^(features\/ai\/|base\/api\/|features\/client\/react\.ts$)/.test(target),
+        )
         .map(({ target, at }) => `${at()}: imports ${target}; use what a user could import`),
     );
   });
@@ -305,7 +309,7 @@ describe("imports", () => {
     for (const { path, imports } of product) {
       for (const { specifier } of imports) {
         // Hooks are written with React itself, and this file is an entry point of its own.
-        if (path === "ai/react.ts" && specifier === "react") continue;
+        if (path === "features/ai/react.ts" && specifier === "react") continue;
         if (/^(\.|node:)/.test(specifier) || builtinModules.includes(specifier)) continue;
         const name = specifier.split("/", specifier.startsWith("@") ? 2 : 1).join("/");
         importers.set(name, (importers.get(name) ?? new Set()).add(path));
@@ -374,7 +378,7 @@ describe("files", () => {
   test("product code is at most two subfolders deep", () => {
     assertNone(
       product
-        .filter(({ path }) => path.split("/").length > 4)
+        .filter(({ path }) => path.replace(/^(features|base)\//, "").split("/").length > 4)
         .map(({ path }) => `${path}:1: nested too deeply; move the file up`),
     );
   });

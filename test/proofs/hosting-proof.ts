@@ -1,6 +1,6 @@
 // The starter on an imitated hosting platform, with only a database's URL.
 import assert from "node:assert/strict";
-import { createTopology } from "../../coordination/topology/topology.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
 import { namedTopology } from "../../runtime/config/named-topology.ts";
 import { HostedTraffic } from "../support/hosted-traffic.ts";
 import { HostingPlatform, PATIENCE_MS } from "../support/hosting-platform.ts";

@@ -1,5 +1,5 @@
 // Runs honest and malicious operators against operator monitoring, in virtual time, with the real command table.
-import { type OperatorAlarm, OperatorWatch } from "../../trust/crypto/operator-watch.ts";
+import { type OperatorAlarm, OperatorWatch } from "../../base/trust/crypto/operator-watch.ts";
 import { FakeMesh } from "../support/fake-mesh.ts";
 import { randomOf } from "../support/mesh.ts";
 import { OperatorDays } from "../support/operator-days.ts";

@@ -1,6 +1,6 @@
 // The proofs that `npm run prove` runs, each as rows of fault, count and outcome.
 
-import { DEFAULT_LEASE_MS } from "../../api/mesh/node-api.ts";
+import { DEFAULT_LEASE_MS } from "../../base/api/mesh/node-api.ts";
 import { journalStorm } from "../support/journal-storm.ts";
 import { randomOf } from "../support/mesh.ts";
 import { NatsServer } from "../support/nats-server.ts";

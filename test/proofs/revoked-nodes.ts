@@ -2,8 +2,8 @@
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { KeyStore } from "../../base/trust/keys/key-store.ts";
 import type { Answer, MeshStatus } from "../../index.ts";
-import { KeyStore } from "../../trust/keys/key-store.ts";
 import { until } from "../support/mesh.ts";
 import { NodeProcess } from "../support/mesh-node.ts";
 

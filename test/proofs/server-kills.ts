@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
-import { DEFAULT_LEASE_MS } from "../../api/mesh/node-api.ts";
+import { DEFAULT_LEASE_MS } from "../../base/api/mesh/node-api.ts";
 import type { FrameTransport, Incident, MeshStatus } from "../../index.ts";
 import { type Kept, LoadedFleet } from "../support/loaded-fleet.ts";
 import { pause, until } from "../support/mesh.ts";

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { FRAME_TRANSPORTS, type FrameTransport } from "../../api/mesh/node-api.ts";
+import { FRAME_TRANSPORTS, type FrameTransport } from "../../base/api/mesh/node-api.ts";
 import { randomOf, startMesh } from "../support/mesh.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { count, type Proof, type Row } from "./proof.ts";

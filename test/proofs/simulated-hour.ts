@@ -1,6 +1,6 @@
 // Checks the performance targets over an hour of virtual time, and measures the cost of simulating that hour.
 // Availability is a monthly target, so it is measured over enough hours to hold several of the rarest outages.
-import { AVAILABLE_SHARE, type Kpi } from "../../coordination/kpis/kpi.ts";
+import { AVAILABLE_SHARE, type Kpi } from "../../base/coordination/kpis/kpi.ts";
 import {
   FAULT_NAMES,
   type FaultCounts,

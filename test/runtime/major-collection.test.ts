@@ -1,6 +1,6 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { shrinkHeap, startMajorCollection } from "../../platform/heap.ts";
+import { shrinkHeap, startMajorCollection } from "../../base/platform/heap.ts";
 
 test("startMajorCollection frees the garbage of the old generation", async () => {
   let isFreed = false;

@@ -2,8 +2,8 @@
 import { cpSync } from "node:fs";
 import { basename } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { joinMesh } from "../../dist/client/node.js";
 import { tellCommand } from "../../dist/console/catalog/message-commands.js";
+import { joinMesh } from "../../dist/features/client/node.js";
 import { serveMesh } from "../../dist/index.js";
 import { createMesh, until } from "../support/mesh.ts";
 import { answer, MockService } from "../support/mock-service.ts";

@@ -3,7 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { createTopology } from "../../coordination/topology/topology.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
 import type { Cut, EndedOperation, LiveOperation, Mesh, MeshOptions } from "../../index.ts";
 import { carriedOperations } from "../../storage/freeze/carried-operations.ts";
 import { readCut } from "../../storage/freeze/cut-file.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { createTopology } from "../../coordination/topology/topology.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
 import { cutOf, messageTo, snapshotOf } from "../support/cut.ts";
 import { call, SMALL, settled, startMesh } from "../support/mesh.ts";
 

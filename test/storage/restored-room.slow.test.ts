@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { createTopology } from "../../coordination/topology/topology.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
 import { custodyBytesFor } from "../../runtime/config/custody-size.ts";
 import { call, createMesh, SMALL } from "../support/mesh.ts";
 

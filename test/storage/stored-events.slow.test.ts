@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { readCut } from "../../dist/index.js";
-import { HandoffState } from "../../network/nodes/replication/handoff-state.ts";
+import { HandoffState } from "../../features/network/nodes/replication/handoff-state.ts";
 import { copyOfData, fixturePath } from "../support/fixtures.ts";
 import { createMesh } from "../support/mesh.ts";
 

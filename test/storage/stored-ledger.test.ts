@@ -1,8 +1,8 @@
 // Stored accounts pay each other in virtual time, through crashes, stops, backups and changes of the tree.
 // `SEEDS=2000 npx vitest run stored-ledger.test` tries more seeds, and `SEEDS=1 SEED=77 TRACE=1` prints the steps of one.
 import { expect, test } from "vitest";
-import { restoreDump } from "../../named/stores/dump.ts";
-import { MemoryStore } from "../../named/stores/memory-store.ts";
+import { restoreDump } from "../../features/named/stores/dump.ts";
+import { MemoryStore } from "../../features/named/stores/memory-store.ts";
 import { withoutOperations } from "../../runtime/backups/without-operations.ts";
 import { readTestOptions } from "../../testing/options.ts";
 import { TestRun } from "../../testing/test-run.ts";

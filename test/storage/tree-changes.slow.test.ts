@@ -2,8 +2,8 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { KeyStore } from "../../dist/base/trust/keys/key-store.js";
 import { readCut, UnknownActorError } from "../../dist/index.js";
-import { KeyStore } from "../../dist/trust/keys/key-store.js";
 import { runTreeProcess } from "../support/changing-tree.ts";
 import { commandLine } from "../support/embedded.ts";
 import { agentModule, call, createMesh, until } from "../support/mesh.ts";

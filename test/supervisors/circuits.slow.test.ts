@@ -1,6 +1,6 @@
 // Breakers on the real runtime, under a test clock: what opens them, what they block, how they close.
 import { describe, expect, test } from "vitest";
-import { ready } from "../../api/actor/result.ts";
+import { ready } from "../../base/api/actor/result.ts";
 import { Guarded } from "../support/guarded.ts";
 import { call, readyValue, startMesh } from "../support/mesh.ts";
 

@@ -7,15 +7,15 @@ import {
   type LogExpectation,
   promised,
   type Verification,
-} from "../../api/services/conflict-log.ts";
-import { EMPTY_CHAIN, extendChain } from "../../coordination/conflicts/log-chain.ts";
-import { openSqlite } from "../../platform/databases/sqlite.ts";
-import { logFiles } from "../../platform/files/data-paths.ts";
+} from "../../base/api/services/conflict-log.ts";
+import { EMPTY_CHAIN, extendChain } from "../../base/coordination/conflicts/log-chain.ts";
+import { openSqlite } from "../../base/platform/databases/sqlite.ts";
+import { logFiles } from "../../base/platform/files/data-paths.ts";
+import { seedSigner } from "../../base/trust/crypto/signatures.ts";
+import { signHead } from "../../base/trust/crypto/signed-head.ts";
+import { ChainAnchor } from "../../base/trust/logs/chain-anchor.ts";
 import { MemoryLog } from "../../supervisors/conflicts/store/memory-log.ts";
 import { adoptLog, SqliteLog } from "../../supervisors/conflicts/store/sqlite-log.ts";
-import { seedSigner } from "../../trust/crypto/signatures.ts";
-import { signHead } from "../../trust/crypto/signed-head.ts";
-import { ChainAnchor } from "../../trust/logs/chain-anchor.ts";
 import { conflict, conflictLogContract, resolved } from "../support/conflict-log-contract.ts";
 import { printedSeed, randomOf } from "../support/mesh.ts";
 

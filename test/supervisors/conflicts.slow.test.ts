@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, assert, describe, test } from "vitest";
+import { openSqlite } from "../../base/platform/databases/sqlite.ts";
+import { logFiles } from "../../base/platform/files/data-paths.ts";
 import type { ConflictDetail, Mesh, MeshOptions, RecordedConflict } from "../../index.ts";
-import { openSqlite } from "../../platform/databases/sqlite.ts";
-import { logFiles } from "../../platform/files/data-paths.ts";
 import { call, startMesh, until } from "../support/mesh.ts";
 
 const A = "sector-1/cluster-1/agent-1";

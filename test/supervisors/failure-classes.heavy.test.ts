@@ -1,10 +1,10 @@
 // Each failure class on the real runtime: detection, response and escalation.
 import { describe, expect, test } from "vitest";
-import type { Probe } from "../../api/actor/behavior.ts";
-import { ready } from "../../api/actor/result.ts";
-import { QUARANTINED } from "../../coordination/registry/agent-state.ts";
-import { FLAG_SPIKING } from "../../coordination/registry/registry.ts";
-import { PEOPLE } from "../../coordination/topology/impedance-class.ts";
+import type { Probe } from "../../base/api/actor/behavior.ts";
+import { ready } from "../../base/api/actor/result.ts";
+import { QUARANTINED } from "../../base/coordination/registry/agent-state.ts";
+import { FLAG_SPIKING } from "../../base/coordination/registry/registry.ts";
+import { PEOPLE } from "../../base/coordination/topology/impedance-class.ts";
 import { Guarded } from "../support/guarded.ts";
 
 const ONE = "sector-1/cluster-1/agent-1";

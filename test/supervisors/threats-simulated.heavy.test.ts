@@ -1,7 +1,7 @@
 // The six threat kinds in the simulator, in virtual time: detected and handled within the design limits.
 import { expect, test } from "vitest";
-import { PEOPLE } from "../../coordination/topology/impedance-class.ts";
-import type { Topology, TopologyOptions } from "../../coordination/topology/topology.ts";
+import { PEOPLE } from "../../base/coordination/topology/impedance-class.ts";
+import type { Topology, TopologyOptions } from "../../base/coordination/topology/topology.ts";
 import type { Mesh, Threat } from "../../index.ts";
 import { loadTraceMix } from "../../testing/demo/traces.ts";
 import { QUESTION } from "../../testing/simulator/remote-agent.ts";

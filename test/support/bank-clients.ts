@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
-import { connectMesh } from "../../dist/client/node.js";
+import { connectMesh } from "../../dist/features/client/node.js";
 import { pause, until } from "./mesh.ts";
 
 export const LEDGERS = Array.from({ length: 6 }, (_, i) => `l${i}`);

@@ -1,6 +1,6 @@
 // One of several threads that race for the same budgets, reserving and releasing as fast as possible.
 import { parentPort, workerData } from "node:worker_threads";
-import { BudgetTree } from "../../dist/llm/llm-budget.js";
+import { BudgetTree } from "../../dist/features/llm/llm-budget.js";
 
 const { shared, topology, limits, thread, seed, rounds } = workerData;
 const budget = new BudgetTree(shared, 0, topology, limits, thread);

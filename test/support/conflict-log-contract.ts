@@ -1,8 +1,11 @@
 // The contract tests that every conflict log backend must pass.
 import { assert, describe, test } from "vitest";
-import type { Append, ConflictLog, InboxSelection } from "../../api/services/conflict-log.ts";
-import { suggestStrategy } from "../../coordination/conflicts/conflict.ts";
-import type { ConflictRecord, Resolution } from "../../coordination/conflicts/conflict-entry.ts";
+import type { Append, ConflictLog, InboxSelection } from "../../base/api/services/conflict-log.ts";
+import { suggestStrategy } from "../../base/coordination/conflicts/conflict.ts";
+import type {
+  ConflictRecord,
+  Resolution,
+} from "../../base/coordination/conflicts/conflict-entry.ts";
 
 export function recordOf(n: number, about: Partial<ConflictRecord> = {}): ConflictRecord {
   return {

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { conflict, fileKeyStore, joinMesh } from "../../dist/client/node.js";
+import { conflict, fileKeyStore, joinMesh } from "../../dist/features/client/node.js";
 
 const [url, key, joinToken, directory] = process.argv.slice(2);
 const say = (line) => console.log(line);

@@ -1,7 +1,12 @@
 // A constructed snapshot of the small mesh, for the tests that start from a mesh snapshot.
 
-import { CUT_VERSION, type Cut, type CutMessage, type CutSnapshot } from "../../api/mesh/cut.ts";
-import { createTopology } from "../../coordination/topology/topology.ts";
+import {
+  CUT_VERSION,
+  type Cut,
+  type CutMessage,
+  type CutSnapshot,
+} from "../../base/api/mesh/cut.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { SMALL } from "./mesh.ts";
 

@@ -1,6 +1,6 @@
 // The world outside a simulated mesh: true time, and devices that run the real client over links that can fail.
-import type { DeviceConnection } from "../../api/named/device-access.ts";
-import { joinOne } from "../../client/gateway.ts";
+import type { DeviceConnection } from "../../base/api/named/device-access.ts";
+import { joinOne } from "../../features/client/gateway.ts";
 import { SeededRandom } from "../../testing/simulator/random.ts";
 
 const encoder = new TextEncoder();

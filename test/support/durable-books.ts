@@ -1,6 +1,6 @@
-import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import type { ActorRef } from "../../api/actor/ref.ts";
-import { ready } from "../../api/actor/result.ts";
+import { type Behavior, defineAgent } from "../../base/api/actor/behavior.ts";
+import type { ActorRef } from "../../base/api/actor/ref.ts";
+import { ready } from "../../base/api/actor/result.ts";
 import type { Oracle } from "../../testing/simulator/oracle.ts";
 import type { SimulatedMesh } from "./simulated-mesh.ts";
 

@@ -1,6 +1,6 @@
 // Random groups of entries for a conflict log, and random queries.
 import * as fc from "fast-check";
-import type { Append, ConflictLog } from "../../api/services/conflict-log.ts";
+import type { Append, ConflictLog } from "../../base/api/services/conflict-log.ts";
 import { conflict, resolved } from "./conflict-log-contract.ts";
 
 /** Entries to be appended at once. */

@@ -1,4 +1,4 @@
-import { systemClock } from "../../dist/platform/clock.js";
+import { systemClock } from "../../dist/base/platform/clock.js";
 
 /** A device that attaches to a mesh's hub directly, and behaves as the protocol asks: it handles an id once. */
 export class FakeDevice {

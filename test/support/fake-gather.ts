@@ -1,5 +1,5 @@
 // The result of a cascade on a fake mesh.
-import type { CascadeResult } from "../../api/mesh/operation-api.ts";
+import type { CascadeResult } from "../../base/api/mesh/operation-api.ts";
 
 /** An operation that all agents were READY for, 10 ms slower each time. */
 export function gatherOf(agents: number, nth: number): Omit<CascadeResult, "quorum" | "strategy"> {

@@ -1,5 +1,5 @@
 // A fake mesh's default result for `heal`: nothing to heal.
-import type { HealResult } from "../../api/services/heal-api.ts";
+import type { HealResult } from "../../base/api/services/heal-api.ts";
 
 export function nothingHealed(target: string, dryRun: boolean): HealResult {
   return {

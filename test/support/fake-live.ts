@@ -8,9 +8,9 @@ import type {
   GroupLoad,
   Live,
   LiveOperation,
-} from "../../api/services/live-api.ts";
-import { clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
+} from "../../base/api/services/live-api.ts";
+import { clusterAddress, sectorAddress } from "../../base/coordination/topology/address.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
 
 /** A configurable fake of `mesh.live`. */
 export class FakeLive implements Live {

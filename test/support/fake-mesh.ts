@@ -6,15 +6,15 @@ import {
   MeshError,
   UndeliverableError,
   UnknownActorError,
-} from "../../api/actor/errors.ts";
-import { ACCEPTED } from "../../api/actor/receipt.ts";
-import type { Answer } from "../../api/actor/result.ts";
-import type { BroadcastResult } from "../../api/mesh/broadcast-api.ts";
-import type { DeadLetter, DeadLetterReason } from "../../api/mesh/dead-letter-api.ts";
-import type { Inspection } from "../../api/mesh/inspection-api.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
+} from "../../base/api/actor/errors.ts";
+import { ACCEPTED } from "../../base/api/actor/receipt.ts";
+import type { Answer } from "../../base/api/actor/result.ts";
+import type { BroadcastResult } from "../../base/api/mesh/broadcast-api.ts";
+import type { DeadLetter, DeadLetterReason } from "../../base/api/mesh/dead-letter-api.ts";
+import type { Inspection } from "../../base/api/mesh/inspection-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { MeshEvents } from "../../base/api/mesh/mesh-events.ts";
+import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
 import type {
   AskGroups,
   AskSelection,
@@ -28,18 +28,18 @@ import type {
   Operation,
   PipelineResult,
   Routes,
-} from "../../api/mesh/operation-api.ts";
-import type { MeshStatus, WorkerStatus } from "../../api/mesh/status-api.ts";
-import type { Tasks } from "../../api/mesh/task-api.ts";
-import type { Circuits } from "../../api/services/circuit-api.ts";
-import type { HealOptions, HealResult } from "../../api/services/heal-api.ts";
-import type { Modes } from "../../api/services/mode-api.ts";
-import type { ReloadOptions, ReloadResult } from "../../api/services/reload-api.ts";
-import type { Threats } from "../../api/services/threat-api.ts";
-import { KpiStats, type Kpis } from "../../coordination/kpis/kpis.ts";
-import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
-import { impedanceClassName } from "../../coordination/topology/impedance-class.ts";
-import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
+} from "../../base/api/mesh/operation-api.ts";
+import type { MeshStatus, WorkerStatus } from "../../base/api/mesh/status-api.ts";
+import type { Tasks } from "../../base/api/mesh/task-api.ts";
+import type { Circuits } from "../../base/api/services/circuit-api.ts";
+import type { HealOptions, HealResult } from "../../base/api/services/heal-api.ts";
+import type { Modes } from "../../base/api/services/mode-api.ts";
+import type { ReloadOptions, ReloadResult } from "../../base/api/services/reload-api.ts";
+import type { Threats } from "../../base/api/services/threat-api.ts";
+import { KpiStats, type Kpis } from "../../base/coordination/kpis/kpis.ts";
+import { addressOf, indexOfAddress } from "../../base/coordination/topology/address.ts";
+import { impedanceClassName } from "../../base/coordination/topology/impedance-class.ts";
+import { createTopology, type Topology } from "../../base/coordination/topology/topology.ts";
 import { selectRange } from "../../operations/orchestrator/selection.ts";
 import { gatherOf } from "./fake-gather.ts";
 import { nothingHealed } from "./fake-healing.ts";

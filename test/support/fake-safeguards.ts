@@ -1,9 +1,13 @@
 // Fake circuit breakers and modes, for tests of the console.
 
-import type { CircuitStatus, Circuits } from "../../api/services/circuit-api.ts";
-import type { ModeStatus, Modes } from "../../api/services/mode-api.ts";
-import type { Threat, Threats } from "../../api/services/threat-api.ts";
-import { MODES, type OperatingMode, rankOf } from "../../coordination/safeguards/operating-mode.ts";
+import type { CircuitStatus, Circuits } from "../../base/api/services/circuit-api.ts";
+import type { ModeStatus, Modes } from "../../base/api/services/mode-api.ts";
+import type { Threat, Threats } from "../../base/api/services/threat-api.ts";
+import {
+  MODES,
+  type OperatingMode,
+  rankOf,
+} from "../../base/coordination/safeguards/operating-mode.ts";
 
 const SINCE_MS = 1_700_000_000_000;
 

@@ -1,8 +1,9 @@
 // Generates forged, bit-flipped, replayed, expired, re-targeted and over-privileged messages, mixes them with honest
 // ones, and passes them through the mesh's real guard and capability check.
+
+import { ephemeralConductor, SessionIssuer } from "../../base/trust/authority/session-issuer.ts";
+import { LaneSigner } from "../../base/trust/lanes/lane-signer.ts";
 import { BATCH_EPOCH_F64, BATCH_SEQUENCE_F64 } from "../../mailbox/batch.ts";
-import { ephemeralConductor, SessionIssuer } from "../../trust/authority/session-issuer.ts";
-import { LaneSigner } from "../../trust/lanes/lane-signer.ts";
 import { randomOf } from "./mesh.ts";
 import { OverCapable } from "./over-capable.ts";
 import { captured, NOW_MS, replay, TrustLanes } from "./trust-lanes.ts";

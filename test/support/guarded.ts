@@ -2,15 +2,15 @@
 
 import { ControlSender } from "../../actors/messaging/control-sender.ts";
 import type { MainSink } from "../../actors/thread/main-sink.ts";
-import type { Behavior } from "../../api/actor/behavior.ts";
-import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
-import { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
-import { NO_PEERS } from "../../api/mesh/peers.ts";
-import type { CircuitEvent } from "../../api/services/circuit-api.ts";
-import type { Incident } from "../../api/services/incident-api.ts";
-import type { ModeEvent, OperatorOptions } from "../../api/services/mode-api.ts";
-import { RouteTable } from "../../coordination/routing/routes.ts";
-import type { BreakerSettings } from "../../coordination/safeguards/breaker-tree.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import { DEAD_LETTER_REASONS } from "../../base/api/mesh/dead-letter-reasons.ts";
+import { MeshListeners } from "../../base/api/mesh/mesh-listeners.ts";
+import { NO_PEERS } from "../../base/api/mesh/peers.ts";
+import type { CircuitEvent } from "../../base/api/services/circuit-api.ts";
+import type { Incident } from "../../base/api/services/incident-api.ts";
+import type { ModeEvent, OperatorOptions } from "../../base/api/services/mode-api.ts";
+import { RouteTable } from "../../base/coordination/routing/routes.ts";
+import type { BreakerSettings } from "../../base/coordination/safeguards/breaker-tree.ts";
 import { Safeguards } from "../../supervisors/safeguards/safeguards.ts";
 import type { WorkerIncident } from "../../supervisors/supervision-tree.ts";
 import { type TwoThreads, twoThreads } from "./two-threads.ts";

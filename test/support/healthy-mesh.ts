@@ -2,9 +2,9 @@
  * Checks the invariant `safeguards`: a mesh of healthy agents gets bursts of asks, heavy cascades and pauses of the
  * whole process, and no safeguard may act. Turns take virtual time here, so workers really fall behind.
  */
-import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import { ready } from "../../api/actor/result.ts";
-import type { ArrivalTime } from "../../coordination/planning/arrival-time.ts";
+import { type Behavior, defineAgent } from "../../base/api/actor/behavior.ts";
+import { ready } from "../../base/api/actor/result.ts";
+import type { ArrivalTime } from "../../base/coordination/planning/arrival-time.ts";
 import { Watchdog } from "../../supervisors/watchdog.ts";
 import type { Violation } from "../../testing/simulator/oracle.ts";
 import { SeededRandom } from "../../testing/simulator/random.ts";

@@ -1,6 +1,6 @@
 // The users, the operator and a device of an app on `hosting-platform.ts`. They record what they were told is stored.
 import assert from "node:assert/strict";
-import { joinMesh } from "../../dist/client/node.js";
+import { joinMesh } from "../../dist/features/client/node.js";
 import { type HostingPlatform, PATIENCE_MS } from "./hosting-platform.ts";
 import { pause, until } from "./waiting.ts";
 

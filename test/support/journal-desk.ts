@@ -1,6 +1,6 @@
 // A journal writer without its thread, on in-memory files, with rings that a test fills directly. Also a model of what
 // a reader must recover.
-import type { Topology } from "../../coordination/topology/topology.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import { writeHeader } from "../../mailbox/header.ts";
 import {

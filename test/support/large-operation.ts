@@ -1,7 +1,7 @@
 // One operation with a T for thousands of agents, on the single-stepped threads of `two-threads.ts`.
 import { createMemory, planLanes, viewMemory } from "../../actors/thread/memory.ts";
-import { defineAgent } from "../../api/actor/behavior.ts";
-import { createTopology } from "../../coordination/topology/topology.ts";
+import { defineAgent } from "../../base/api/actor/behavior.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import { aheadFlags, OperationFlag } from "../../mailbox/operation-frame.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";

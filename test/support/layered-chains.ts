@@ -1,4 +1,4 @@
-import { seededRandom } from "../../platform/clock.ts";
+import { seededRandom } from "../../base/platform/clock.ts";
 
 const LAYERS = 9;
 

@@ -3,7 +3,7 @@
 import { register } from "node:module";
 import { generateText } from "ai";
 import { MockLanguageModelV4 } from "ai/test";
-import { durable } from "../../dist/ai/index.js";
+import { durable } from "../../dist/features/ai/index.js";
 import { defineKind } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
 

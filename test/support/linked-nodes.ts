@@ -1,5 +1,5 @@
-import type { JoinedNode } from "../../api/mesh/node-api.ts";
-import { NodeClient } from "../../network/nodes/services/node-client.ts";
+import type { JoinedNode } from "../../base/api/mesh/node-api.ts";
+import { NodeClient } from "../../features/network/nodes/services/node-client.ts";
 
 /** Node clients that call each other's handlers directly, for tests of the distributed services without a server. */
 export class LinkedNodes {

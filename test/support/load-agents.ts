@@ -1,6 +1,6 @@
-import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import type { ActorRef } from "../../api/actor/ref.ts";
-import { type Ready, ready } from "../../api/actor/result.ts";
+import { type Behavior, defineAgent } from "../../base/api/actor/behavior.ts";
+import type { ActorRef } from "../../base/api/actor/ref.ts";
+import { type Ready, ready } from "../../base/api/actor/result.ts";
 
 /** A load-test message of about 256 bytes. */
 export interface LoadTask {

@@ -6,6 +6,22 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import * as fc from "fast-check";
+import { readTokenLink } from "../../base/trust/crypto/capability-token.ts";
+import { readCertificate } from "../../base/trust/crypto/certificate.ts";
+import { checkChain } from "../../base/trust/crypto/certificate-chain.ts";
+import { verifyEvidence } from "../../base/trust/crypto/evidence.ts";
+import { issueIdentity, issueRoot } from "../../base/trust/crypto/identity.ts";
+import {
+  NOTHING_REVOKED,
+  readRevocations,
+  revoke,
+  writeRevocations,
+} from "../../base/trust/crypto/revocation.ts";
+import type { Signer, Verifier } from "../../base/trust/crypto/signatures.ts";
+import { seedSigner, verifierOf } from "../../base/trust/crypto/signatures.ts";
+import { checkToken, issueToken } from "../../base/trust/crypto/token-chain.ts";
+import { readIdentities, writeIdentities } from "../../base/trust/keys/identity-file.ts";
+import { seal, unseal } from "../../base/trust/keys/sealed-file.ts";
 import { COMMANDS } from "../../console/cli/commands.ts";
 import { readConfig } from "../../console/cli/start/config.ts";
 import { checkArguments, isServedRemotely } from "../../console/command/command.ts";
@@ -20,22 +36,6 @@ import { exitCodeOf } from "../../console/terminal/exit.ts";
 import { FRAME_BYTES, frameFault } from "../../mailbox/frame.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { decodeCut, encodeCut } from "../../storage/freeze/cut-codec.ts";
-import { readTokenLink } from "../../trust/crypto/capability-token.ts";
-import { readCertificate } from "../../trust/crypto/certificate.ts";
-import { checkChain } from "../../trust/crypto/certificate-chain.ts";
-import { verifyEvidence } from "../../trust/crypto/evidence.ts";
-import { issueIdentity, issueRoot } from "../../trust/crypto/identity.ts";
-import {
-  NOTHING_REVOKED,
-  readRevocations,
-  revoke,
-  writeRevocations,
-} from "../../trust/crypto/revocation.ts";
-import type { Signer, Verifier } from "../../trust/crypto/signatures.ts";
-import { seedSigner, verifierOf } from "../../trust/crypto/signatures.ts";
-import { checkToken, issueToken } from "../../trust/crypto/token-chain.ts";
-import { readIdentities, writeIdentities } from "../../trust/keys/identity-file.ts";
-import { seal, unseal } from "../../trust/keys/sealed-file.ts";
 import { cutOf, messageTo, snapshotOf } from "./cut.ts";
 import { bentBytes, bentText, bentValue, type Pick } from "./mutation.ts";
 

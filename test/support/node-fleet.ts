@@ -1,6 +1,6 @@
-import type { Behavior } from "../../api/actor/behavior.ts";
-import { DEFAULT_LEASE_MS } from "../../api/mesh/node-api.ts";
-import { createTopology } from "../../coordination/topology/topology.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import { DEFAULT_LEASE_MS } from "../../base/api/mesh/node-api.ts";
+import { createTopology } from "../../base/coordination/topology/topology.ts";
 import { SeededRandom } from "../../testing/simulator/random.ts";
 import type { Shape } from "../../testing/simulator/shape.ts";
 import { addTraffic, NO_TRAFFIC, type Traffic } from "./line-traffic.ts";

@@ -1,16 +1,16 @@
-import { SeenRecords } from "../../network/nodes/jetstream/seen-records.ts";
+import { SeenRecords } from "../../features/network/nodes/jetstream/seen-records.ts";
 import type {
   LeaseRecord,
   LeaseWrite,
   LeaseWritten,
   NodeRecord,
-} from "../../network/nodes/leases/lease-records.ts";
+} from "../../features/network/nodes/leases/lease-records.ts";
 import type {
   Join,
   LogEntry,
   NodeBus,
   RecordListener,
-} from "../../network/nodes/transport/node-bus.ts";
+} from "../../features/network/nodes/transport/node-bus.ts";
 import type { SeededRandom } from "../../testing/simulator/random.ts";
 import type { VirtualTime } from "../../testing/simulator/virtual-time.ts";
 import { LineMeter, type Words } from "./line-traffic.ts";

@@ -1,8 +1,8 @@
 // Operations on two or three nodes in virtual time, amid random faults, checked by a ledger outside the mesh.
-import { defineAgent } from "../../api/actor/behavior.ts";
-import { ready } from "../../api/actor/result.ts";
-import { nodeKey } from "../../network/nodes/leases/lease-records.ts";
-import { wallNowMs } from "../../platform/clock.ts";
+import { defineAgent } from "../../base/api/actor/behavior.ts";
+import { ready } from "../../base/api/actor/result.ts";
+import { wallNowMs } from "../../base/platform/clock.ts";
+import { nodeKey } from "../../features/network/nodes/leases/lease-records.ts";
 import { JournalDisk } from "../../testing/simulator/journal-disk.ts";
 import { SeededRandom } from "../../testing/simulator/random.ts";
 import { NodeServer } from "./node-network.ts";

@@ -1,7 +1,7 @@
-import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import { ready } from "../../api/actor/result.ts";
-import type { JoinedNode } from "../../api/mesh/node-api.ts";
-import { createTopology, sectorOf } from "../../coordination/topology/topology.ts";
+import { type Behavior, defineAgent } from "../../base/api/actor/behavior.ts";
+import { ready } from "../../base/api/actor/result.ts";
+import type { JoinedNode } from "../../base/api/mesh/node-api.ts";
+import { createTopology, sectorOf } from "../../base/coordination/topology/topology.ts";
 import type { MainServices } from "../../runtime/main/main-services.ts";
 import { JournalDisk } from "../../testing/simulator/journal-disk.ts";
 import type { Oracle, Violation } from "../../testing/simulator/oracle.ts";

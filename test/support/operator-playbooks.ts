@@ -1,6 +1,6 @@
 // Twelve attacks by an intruder who controls an operator's interface, at human or script speed.
 
-import type { OperatorAct, OperatorRule } from "../../api/services/trust-types.ts";
+import type { OperatorAct, OperatorRule } from "../../base/api/services/trust-types.ts";
 import { COMMANDS } from "../../console/cli/commands.ts";
 import { checkArguments } from "../../console/command/command.ts";
 import { meshCommandNamed } from "../../console/command/line.ts";

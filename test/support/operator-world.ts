@@ -4,8 +4,13 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Secret, TOTP } from "otpauth";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { OperatorAct, OperatorSign, ThreatStatus } from "../../api/services/threat-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type {
+  OperatorAct,
+  OperatorSign,
+  ThreatStatus,
+} from "../../base/api/services/threat-api.ts";
+import { rootSecretFault } from "../../base/trust/keys/root-proof.ts";
 import { AuditLog } from "../../console/cli/audit/audit-log.ts";
 import { COMMANDS } from "../../console/cli/commands.ts";
 import { meshCommand } from "../../console/command/command.ts";
@@ -14,7 +19,6 @@ import { HttpServer } from "../../console/http-server.ts";
 import type { NumberedEntry } from "../../console/operator/audit-entry.ts";
 import { Authorizer, type AuthorizerOptions } from "../../console/operator/authorizer.ts";
 import type { Role } from "../../console/operator/role.ts";
-import { rootSecretFault } from "../../trust/keys/root-proof.ts";
 import { SoftwareAuthenticator } from "./authenticator.ts";
 import { FakeMesh } from "./fake-mesh.ts";
 

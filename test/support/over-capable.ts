@@ -1,10 +1,10 @@
 // Messages that exceed their sender's permissions: widened, stolen, corrupted, expired or misdirected tokens, and
 // messages that need a capability their token lacks.
 import { createHash } from "node:crypto";
-import { TOKEN_LIFETIME_MS } from "../../api/services/trust-types.ts";
-import { issueIdentity, issueRoot } from "../../trust/crypto/identity.ts";
-import { NOTHING_REVOKED } from "../../trust/crypto/revocation.ts";
-import { type Signer, seedSigner } from "../../trust/crypto/signatures.ts";
+import { TOKEN_LIFETIME_MS } from "../../base/api/services/trust-types.ts";
+import { issueIdentity, issueRoot } from "../../base/trust/crypto/identity.ts";
+import { NOTHING_REVOKED } from "../../base/trust/crypto/revocation.ts";
+import { type Signer, seedSigner } from "../../base/trust/crypto/signatures.ts";
 import {
   attenuateToken,
   checkToken,
@@ -14,7 +14,7 @@ import {
   type TokenUse,
   type TrustedToken,
   useFault,
-} from "../../trust/crypto/token-chain.ts";
+} from "../../base/trust/crypto/token-chain.ts";
 import type { Tally } from "./forgeries.ts";
 
 const NOW_MS = 1_800_000_000_000;

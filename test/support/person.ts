@@ -2,7 +2,7 @@
 import { EventEmitter } from "node:events";
 import { PassThrough } from "node:stream";
 import { stripVTControlCharacters } from "node:util";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import { askModel } from "../../console/cli/ask-model.ts";
 import { COMMANDS } from "../../console/cli/commands.ts";
 import { main } from "../../console/cli/main.ts";

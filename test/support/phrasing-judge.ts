@@ -1,12 +1,12 @@
 /** Compares how a list of natural-language sentences is parsed with the equivalent typed command lines. */
 import assert from "node:assert";
 import { resolve } from "node:path";
+import { readArrivalTime } from "../../base/coordination/planning/arrival-time.ts";
 import { COMMANDS } from "../../console/cli/commands.ts";
 import { readWords } from "../../console/command/arguments.ts";
 import type { Command } from "../../console/command/command.ts";
 import { wordsOf } from "../../console/command/words.ts";
 import { understand } from "../../console/grammar/understand.ts";
-import { readArrivalTime } from "../../coordination/planning/arrival-time.ts";
 
 /**
  * A sentence and its equivalent command line. A line that ends in ` …` states only the decisive arguments. Further

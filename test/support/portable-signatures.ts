@@ -5,7 +5,7 @@ import {
   SIGNATURE_BYTES,
   type Signer,
   type Verifier,
-} from "../../trust/crypto/signatures.ts";
+} from "../../base/trust/crypto/signatures.ts";
 
 /** One implementation of Ed25519. */
 export interface Signatures {

@@ -36,7 +36,7 @@ const CHECK_PYTHON = `
 import sys, cryptography, pip, setuptools, websockets.asyncio.client
 sys.exit(sys.version_info < (3, 15))`;
 
-/** The Python on the PATH, if it can build and run `client/python`. */
+/** The Python on the PATH, if it can build and run `features/client/python`. */
 export function devicePython(): string {
   if (spawnSync("python3", ["-c", CHECK_PYTHON]).status === 0) return "python3";
   throw new Error(

@@ -1,5 +1,5 @@
 // Random operations in a simulated mesh of one node, amid everything that can happen while they wait. The ledger judges.
-import type { Cut } from "../../api/mesh/cut.ts";
+import type { Cut } from "../../base/api/mesh/cut.ts";
 import { conflict, defineAgent, ready } from "../../dist/index.js";
 import { withoutOperations } from "../../dist/runtime/backups/without-operations.js";
 import { readTestOptions } from "../../dist/testing/options.js";

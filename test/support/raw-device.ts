@@ -2,8 +2,8 @@
 import { generateKeyPairSync, randomUUID, sign } from "node:crypto";
 import { onTestFinished } from "vitest";
 import { WebSocket } from "ws";
-import { proofText } from "../../api/protocol/frames.ts";
-import { encodeHeartbeat } from "../../api/protocol/heartbeat.ts";
+import { proofText } from "../../base/api/protocol/frames.ts";
+import { encodeHeartbeat } from "../../base/api/protocol/heartbeat.ts";
 import { serveMesh } from "../../dist/index.js";
 import { until } from "./mesh.ts";
 import { startNamed } from "./named.ts";

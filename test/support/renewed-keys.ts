@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { KeyStore } from "../../trust/keys/key-store.ts";
+import { KeyStore } from "../../base/trust/keys/key-store.ts";
 import { call, settled, startMesh, until } from "./mesh.ts";
 
 /** The number of agents that send, each to an agent on another thread. */

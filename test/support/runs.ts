@@ -1,7 +1,7 @@
 /** A test mesh with one agent that runs a given workflow. */
 import { onTestFinished } from "vitest";
 import { z } from "zod";
-import { BUILT_IN } from "../../api/named/ai-port.ts";
+import { BUILT_IN } from "../../base/api/named/ai-port.ts";
 import { defineKind, event } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
 

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { onTestFinished } from "vitest";
-import { connectMesh } from "../../dist/client/node.js";
+import { connectMesh } from "../../dist/features/client/node.js";
 import { attachMesh } from "../../dist/index.js";
 
 export const CLIENT_KINDS = new URL("../agents/client-kinds.mjs", import.meta.url);

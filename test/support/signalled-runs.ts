@@ -1,8 +1,8 @@
 /** Generated runs with signals, children, parallel steps and scheduled calls, played with or without replays. */
 import { z } from "zod";
+import { seededRandom } from "../../base/platform/clock.ts";
 import { defineKind } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
-import { seededRandom } from "../../platform/clock.ts";
 import { branchesOf, runBranches } from "./parallel-steps.ts";
 
 /** Every await begins at a tick, and lasts too briefly for a run to be suspended. */

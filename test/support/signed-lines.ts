@@ -1,10 +1,10 @@
-import type { Clock } from "../../api/actor/ports.ts";
-import type { NodeBus } from "../../network/nodes/transport/node-bus.ts";
-import { signedBus } from "../../network/nodes/transport/signed-bus.ts";
-import { NodeTrust } from "../../trust/authority/node-trust.ts";
-import { RevokedRows } from "../../trust/authority/revoked-rows.ts";
-import { ephemeralConductor, passingRoot } from "../../trust/authority/session-issuer.ts";
-import { TrustMemory } from "../../trust/lanes/trust-plan.ts";
+import type { Clock } from "../../base/api/actor/ports.ts";
+import { NodeTrust } from "../../base/trust/authority/node-trust.ts";
+import { RevokedRows } from "../../base/trust/authority/revoked-rows.ts";
+import { ephemeralConductor, passingRoot } from "../../base/trust/authority/session-issuer.ts";
+import { TrustMemory } from "../../base/trust/lanes/trust-plan.ts";
+import type { NodeBus } from "../../features/network/nodes/transport/node-bus.ts";
+import { signedBus } from "../../features/network/nodes/transport/signed-bus.ts";
 
 /** Wraps node connections so that they sign and verify messages, as they do by default, under one new root key. */
 export function signedLines(clock: Clock): (line: NodeBus) => NodeBus {

@@ -1,9 +1,9 @@
 // A swarm of calls against simulated chat endpoints, through the real slot queue, on a virtual clock.
 
-import type { RequestOutcome } from "../../llm/limit/adaptive-limit.ts";
-import { SlotQueue } from "../../llm/limit/slot-queue.ts";
-import { backOffMs } from "../../platform/back-off.ts";
-import { seededRandom } from "../../platform/clock.ts";
+import { backOffMs } from "../../base/platform/back-off.ts";
+import { seededRandom } from "../../base/platform/clock.ts";
+import type { RequestOutcome } from "../../features/llm/limit/adaptive-limit.ts";
+import { SlotQueue } from "../../features/llm/limit/slot-queue.ts";
 
 /** How an endpoint behaves. Without limits it takes every request at once. */
 export interface SimulatedEndpoint {

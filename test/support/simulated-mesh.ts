@@ -1,15 +1,15 @@
 import type { MeshPlan } from "../../actors/thread/memory.ts";
-import type { Behavior } from "../../api/actor/behavior.ts";
-import { NO_PEERS, type Peers } from "../../api/mesh/peers.ts";
-import { createCapabilityTable } from "../../coordination/registry/capability.ts";
-import { placeSectors } from "../../coordination/topology/placement.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import { NO_PEERS, type Peers } from "../../base/api/mesh/peers.ts";
+import { createCapabilityTable } from "../../base/coordination/registry/capability.ts";
+import { placeSectors } from "../../base/coordination/topology/placement.ts";
 import {
   createTopology,
   sectorOf,
   type TopologyOptions,
-} from "../../coordination/topology/topology.ts";
-import { NodeEndpoint } from "../../network/nodes/gateway/node-endpoint.ts";
-import { microtasksDone } from "../../platform/scheduler.ts";
+} from "../../base/coordination/topology/topology.ts";
+import { microtasksDone } from "../../base/platform/scheduler.ts";
+import { NodeEndpoint } from "../../features/network/nodes/gateway/node-endpoint.ts";
 import { EventTrace } from "../../testing/simulator/event-trace.ts";
 import type { JournalDisk } from "../../testing/simulator/journal-disk.ts";
 import { Oracle } from "../../testing/simulator/oracle.ts";

@@ -1,17 +1,17 @@
-import type { JoinedNode } from "../../api/mesh/node-api.ts";
-import { NO_PEERS } from "../../api/mesh/peers.ts";
-import type { NodeEndpoint } from "../../network/nodes/gateway/node-endpoint.ts";
-import { membership } from "../../network/nodes/membership.ts";
-import { connectLetters } from "../../network/nodes/services/dead-letters.ts";
-import { DistributedEvents } from "../../network/nodes/services/events.ts";
-import { openGossip } from "../../network/nodes/services/gossip-sources.ts";
-import { NodeClient } from "../../network/nodes/services/node-client.ts";
-import { DistributedOpenOperations } from "../../network/nodes/services/open-operations.ts";
+import type { JoinedNode } from "../../base/api/mesh/node-api.ts";
+import { NO_PEERS } from "../../base/api/mesh/peers.ts";
+import type { NodeEndpoint } from "../../features/network/nodes/gateway/node-endpoint.ts";
+import { membership } from "../../features/network/nodes/membership.ts";
+import { connectLetters } from "../../features/network/nodes/services/dead-letters.ts";
+import { DistributedEvents } from "../../features/network/nodes/services/events.ts";
+import { openGossip } from "../../features/network/nodes/services/gossip-sources.ts";
+import { NodeClient } from "../../features/network/nodes/services/node-client.ts";
+import { DistributedOpenOperations } from "../../features/network/nodes/services/open-operations.ts";
 import {
   type OperationTakeovers,
   operationTakeovers,
-} from "../../network/nodes/services/operation-takeovers.ts";
-import type { NodeBus } from "../../network/nodes/transport/node-bus.ts";
+} from "../../features/network/nodes/services/operation-takeovers.ts";
+import type { NodeBus } from "../../features/network/nodes/transport/node-bus.ts";
 import { localServices } from "../../runtime/main/local-services.ts";
 import { SILENT } from "../../testing/simulator/simulation.ts";
 import type { NodeLine, NodeServer } from "./node-network.ts";

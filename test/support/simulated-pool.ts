@@ -1,4 +1,6 @@
 // Workers on a virtual clock, behind the queue of tasks or behind a plain shared queue.
+
+import { microtasksDone } from "../../base/platform/scheduler.ts";
 import type {
   Attempt,
   Ending,
@@ -8,7 +10,6 @@ import type {
   TaskRequest,
 } from "../../operations/tasks/task.ts";
 import { TaskQueue } from "../../operations/tasks/task-queue.ts";
-import { microtasksDone } from "../../platform/scheduler.ts";
 
 /** How a worker behaves. Tests may change it while tasks run. */
 export interface Worker {

@@ -1,9 +1,14 @@
 import { expect, test } from "vitest";
 import { hashOf } from "../../actors/thread/names.ts";
-import { readDump, restoreDump } from "../../named/stores/dump.ts";
-import { fieldPrefix } from "../../named/stores/index-entries.ts";
-import { MemoryStore } from "../../named/stores/memory-store.ts";
-import { appendWrites, CLEAR_ROWS, KEEP_ROWS, readWrites } from "../../named/stores/row-writes.ts";
+import { readDump, restoreDump } from "../../features/named/stores/dump.ts";
+import { fieldPrefix } from "../../features/named/stores/index-entries.ts";
+import { MemoryStore } from "../../features/named/stores/memory-store.ts";
+import {
+  appendWrites,
+  CLEAR_ROWS,
+  KEEP_ROWS,
+  readWrites,
+} from "../../features/named/stores/row-writes.ts";
 
 const bytes = (text) => new Uint8Array(Buffer.from(text));
 const text = (value) => value && Buffer.from(value).toString();

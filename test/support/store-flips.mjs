@@ -8,11 +8,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { hashOf } from "../../dist/actors/thread/names.js";
 import { random as randomOf } from "../../dist/bench/harness/random.js";
-import { isDamaged } from "../../dist/named/stores/damage.js";
-import { FIRST_ROWS, readDump } from "../../dist/named/stores/dump.js";
-import { packAgents } from "../../dist/named/stores/packed-agents.js";
-import { appendWrites, KEEP_ROWS, readWrites } from "../../dist/named/stores/row-writes.js";
-import { SqliteAgents } from "../../dist/named/stores/sqlite-database.js";
+import { isDamaged } from "../../dist/features/named/stores/damage.js";
+import { FIRST_ROWS, readDump } from "../../dist/features/named/stores/dump.js";
+import { packAgents } from "../../dist/features/named/stores/packed-agents.js";
+import {
+  appendWrites,
+  KEEP_ROWS,
+  readWrites,
+} from "../../dist/features/named/stores/row-writes.js";
+import { SqliteAgents } from "../../dist/features/named/stores/sqlite-database.js";
 
 const PAGE = 4096;
 const [seed, rounds] = process.argv.slice(2).map(Number);

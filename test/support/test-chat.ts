@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { tool } from "ai";
 import { onTestFinished } from "vitest";
 import { z } from "zod";
-import { addMessage, defineChat } from "../../dist/ai/index.js";
+import { addMessage, defineChat } from "../../dist/features/ai/index.js";
 import { testMesh } from "../../dist/testing/index.js";
 import { MODELS, type Reply, serveProviders } from "./chat-providers.ts";
 

@@ -1,6 +1,6 @@
 // One mesh with named agents, devices and services that a test controls in the same way.
 import { setTimeout as sleep } from "node:timers/promises";
-import { joinMesh } from "../../dist/client/node.js";
+import { joinMesh } from "../../dist/features/client/node.js";
 import { conflict, serveMesh } from "../../dist/index.js";
 import { createMesh, until } from "./mesh.ts";
 import { answer, MockService } from "./mock-service.ts";

@@ -1,5 +1,5 @@
 // Timed calls to devices and named agents, while links congest and fail, machines sleep and clocks are set.
-import { defineKind } from "../../api/named/kind.ts";
+import { defineKind } from "../../base/api/named/kind.ts";
 import { SeededRandom } from "../../testing/simulator/random.ts";
 import { simulatedFleet } from "./simulated-fleet.ts";
 

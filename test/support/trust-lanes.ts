@@ -1,5 +1,17 @@
 // Lanes between three threads that do not actually run: main (0), a sender (1) and a reader (2), each with its own
 // keys. Tests tamper with shared memory between steps, as a hostile thread could.
+
+import {
+  ephemeralConductor,
+  SessionIssuer,
+  type SessionSigner,
+} from "../../base/trust/authority/session-issuer.ts";
+import { EVERY_ROW, issueIdentity, issueRoot } from "../../base/trust/crypto/identity.ts";
+import type { Signer } from "../../base/trust/crypto/signatures.ts";
+import { EvidenceTap } from "../../base/trust/lanes/evidence-tap.ts";
+import { LaneGuard } from "../../base/trust/lanes/lane-guard.ts";
+import { LaneSigner, nextFrame } from "../../base/trust/lanes/lane-signer.ts";
+import { TrustMemory, type TrustPlan } from "../../base/trust/lanes/trust-plan.ts";
 import { BATCH_BYTES } from "../../mailbox/batch.ts";
 import {
   FRAME_BYTES,
@@ -14,17 +26,6 @@ import {
 import { type InLane, Lanes, lanesBytes, type OutLane } from "../../mailbox/lanes.ts";
 import { CONTROL_WORDS } from "../../mailbox/layout.ts";
 import type { FrameMemory, Ring } from "../../mailbox/ring.ts";
-import {
-  ephemeralConductor,
-  SessionIssuer,
-  type SessionSigner,
-} from "../../trust/authority/session-issuer.ts";
-import { EVERY_ROW, issueIdentity, issueRoot } from "../../trust/crypto/identity.ts";
-import type { Signer } from "../../trust/crypto/signatures.ts";
-import { EvidenceTap } from "../../trust/lanes/evidence-tap.ts";
-import { LaneGuard } from "../../trust/lanes/lane-guard.ts";
-import { LaneSigner, nextFrame } from "../../trust/lanes/lane-signer.ts";
-import { TrustMemory, type TrustPlan } from "../../trust/lanes/trust-plan.ts";
 
 export { EvidenceTap };
 

@@ -3,14 +3,14 @@
 
 import type { MainSink } from "../../actors/thread/main-sink.ts";
 import { type JournalPlan, type MeshPlan, viewMemory } from "../../actors/thread/memory.ts";
-import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import { sectorsOfWorker } from "../../coordination/topology/placement.ts";
-import { createTopology, type TopologyOptions } from "../../coordination/topology/topology.ts";
+import { type Behavior, defineAgent } from "../../base/api/actor/behavior.ts";
+import { sectorsOfWorker } from "../../base/coordination/topology/placement.ts";
+import { createTopology, type TopologyOptions } from "../../base/coordination/topology/topology.ts";
+import { seededRandom } from "../../base/platform/clock.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { GatherPlan } from "../../operations/orchestrator/gather.ts";
 import { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
-import { seededRandom } from "../../platform/clock.ts";
 import { barePlan } from "../../runtime/config/bare-plan.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { ConflictReport } from "../../supervisors/conflicts/conflict-reporter.ts";

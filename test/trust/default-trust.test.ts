@@ -1,6 +1,6 @@
 // The default trust level signs nothing between threads, and still gives evidence on request.
 import { expect, test } from "vitest";
-import { verifyEvidence } from "../../trust/crypto/evidence.ts";
+import { verifyEvidence } from "../../base/trust/crypto/evidence.ts";
 import { call, settled, startMesh } from "../support/mesh.ts";
 
 const NEAR = "sector-1/cluster-1/agent-1";

@@ -1,7 +1,7 @@
 // Synthetic latency series for the two classes without a shipped trace: serverless functions (from fitted quantiles)
 // and people (from an assumed distribution). Samples are deterministic, so the same mesh replays the same waits. They
 // are also independent, so they lack the runs of slow samples that measured traces have.
-import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
+import type { ImpedanceClass } from "../../base/coordination/topology/impedance-class.ts";
 import { QUANTILE_LEVELS, SERVERLESS_STREAMS } from "./serverless-table.ts";
 import { NOTHING, type Series } from "./trace-file.ts";
 

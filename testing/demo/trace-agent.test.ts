@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { afterAll, assert, beforeAll, beforeEach, describe, test } from "vitest";
-import type { ActorContext } from "../../api/actor/context.ts";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
+import type { ActorContext } from "../../base/api/actor/context.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import type { ImpedanceClass } from "../../base/coordination/topology/impedance-class.ts";
 import traceAgent, { configure, type TraceSample, type TraceState } from "./trace-agent.ts";
 import { loadTraceMix } from "./traces.ts";
 

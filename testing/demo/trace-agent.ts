@@ -1,11 +1,11 @@
 // Agents that simulate remote systems by replaying measured latencies, for planning, benchmarks and demos. Samples are
 // replayed in their measured order, one per message, regardless of the original time between them. An agent's index
 // alone determines its series and starting point, so runs are repeatable and no state needs saving.
-import { type Behavior, defineAgent, type Probe } from "../../api/actor/behavior.ts";
-import type { ActorContext } from "../../api/actor/context.ts";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import { type Result, ready } from "../../api/actor/result.ts";
-import { isRecord } from "../../coordination/primitives/values.ts";
+import { type Behavior, defineAgent, type Probe } from "../../base/api/actor/behavior.ts";
+import type { ActorContext } from "../../base/api/actor/context.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import { type Result, ready } from "../../base/api/actor/result.ts";
+import { isRecord } from "../../base/coordination/primitives/values.ts";
 import { hash32 } from "./synthetic-traces.ts";
 import { type ClassTraces, loadTraceMix, type TraceMix } from "./traces.ts";
 

@@ -2,7 +2,7 @@
 // and scripts write them. What the values mean is in trace-file.ts.
 import { isUtf8 } from "node:buffer";
 import { createRequire } from "node:module";
-import { MeshError } from "../../api/actor/errors.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
 
 /** A malformed trace file. The message gives the location, the value and what was expected. */
 export class TraceFileError extends MeshError {

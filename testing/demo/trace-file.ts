@@ -6,7 +6,7 @@ import { gunzip } from "node:zlib";
 import {
   IMPEDANCE_CLASSES,
   type ImpedanceClass,
-} from "../../coordination/topology/impedance-class.ts";
+} from "../../base/coordination/topology/impedance-class.ts";
 import { plainRows } from "./plain-trace-rows.ts";
 import { csvRows, type RowVisitor, TraceFileError } from "./trace-csv.ts";
 

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
 import { TraceFileError } from "./trace-csv.ts";
 import { type ClassTraces, loadTraceMix, loadTraces, MAX_FILES } from "./traces.ts";
 

@@ -1,10 +1,10 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
-import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
-import { packageUrl } from "../../platform/package-files.ts";
+import { InvalidOptionError } from "../../base/api/actor/errors.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
+import type { ImpedanceClass } from "../../base/coordination/topology/impedance-class.ts";
+import { packageUrl } from "../../base/platform/package-files.ts";
 import { drawPeople, drawServerless } from "./synthetic-traces.ts";
 import { readTraceFile, type Series } from "./trace-file.ts";
 import { TRACE_PATTERNS, traceFilesAmong, traceName } from "./trace-names.ts";

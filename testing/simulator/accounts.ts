@@ -1,5 +1,5 @@
-import type { DeadLetter } from "../../api/mesh/dead-letter-api.ts";
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import type { DeadLetter } from "../../base/api/mesh/dead-letter-api.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
 import { type Books, type Entry, isEntry, streamOf } from "./bookkeeper.ts";
 import type { Oracle } from "./oracle.ts";
 

@@ -1,7 +1,7 @@
-import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import type { ActorContext, OperationEnvelope } from "../../api/actor/context.ts";
-import type { ActorRef } from "../../api/actor/ref.ts";
-import { type Ready, ready } from "../../api/actor/result.ts";
+import { type Behavior, defineAgent } from "../../base/api/actor/behavior.ts";
+import type { ActorContext, OperationEnvelope } from "../../base/api/actor/context.ts";
+import type { ActorRef } from "../../base/api/actor/ref.ts";
+import { type Ready, ready } from "../../base/api/actor/result.ts";
 import type { AgentFaults } from "./agent-faults.ts";
 import type { Oracle } from "./oracle.ts";
 import { handleRelay, isRelay, type RelayCount } from "./relays.ts";

@@ -1,4 +1,8 @@
-import { addressOf, clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
+import {
+  addressOf,
+  clusterAddress,
+  sectorAddress,
+} from "../../base/coordination/topology/address.ts";
 import type { MainServices } from "../../runtime/main/main-services.ts";
 import type { AgentFaults } from "./agent-faults.ts";
 import { DISK_FAULTS, type Disk } from "./disk.ts";

@@ -1,5 +1,5 @@
-import { type Append, type ConflictLog, promised } from "../../api/services/conflict-log.ts";
-import { pauseOn } from "../../platform/promises.ts";
+import { type Append, type ConflictLog, promised } from "../../base/api/services/conflict-log.ts";
+import { pauseOn } from "../../base/platform/promises.ts";
 import { MemoryLog } from "../../supervisors/conflicts/store/memory-log.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 

@@ -1,12 +1,12 @@
-import type { ConflictCounts } from "../../api/services/conflict-api.ts";
-import { EMPTY_CHAIN } from "../../coordination/conflicts/log-chain.ts";
+import type { ConflictCounts } from "../../base/api/services/conflict-api.ts";
+import { EMPTY_CHAIN } from "../../base/coordination/conflicts/log-chain.ts";
 import {
   ACTIVE,
   DEGRADED,
   NOT_STARTED,
   OFFLINE,
   STARTING,
-} from "../../coordination/registry/agent-state.ts";
+} from "../../base/coordination/registry/agent-state.ts";
 import { readCounts } from "../../mailbox/cycle-counters.ts";
 import { controlDoublesOf } from "../../mailbox/lanes.ts";
 import { COUNT_COUNT, Count } from "../../mailbox/layout.ts";

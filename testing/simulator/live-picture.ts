@@ -1,10 +1,10 @@
-import { MeshError } from "../../api/actor/errors.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { AvoidedRoute } from "../../api/mesh/operation-api.ts";
-import type { OperationalState } from "../../coordination/registry/agent-state.ts";
-import type { OperatingMode } from "../../coordination/safeguards/operating-mode.ts";
-import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
-import type { TopologyOptions } from "../../coordination/topology/topology.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import type { AvoidedRoute } from "../../base/api/mesh/operation-api.ts";
+import type { OperationalState } from "../../base/coordination/registry/agent-state.ts";
+import type { OperatingMode } from "../../base/coordination/safeguards/operating-mode.ts";
+import { addressOf, indexOfAddress } from "../../base/coordination/topology/address.ts";
+import type { TopologyOptions } from "../../base/coordination/topology/topology.ts";
 import { selectRange } from "../../operations/orchestrator/selection.ts";
 
 /** Maximum agents in a mesh that {@link takePicture} accepts. */

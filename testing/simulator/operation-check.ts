@@ -1,6 +1,6 @@
-import type { CascadeResult, GatherResult } from "../../api/mesh/operation-api.ts";
-import { indexOfAddress } from "../../coordination/topology/address.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
+import type { CascadeResult, GatherResult } from "../../base/api/mesh/operation-api.ts";
+import { indexOfAddress } from "../../base/coordination/topology/address.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
 import { type Oracle, SMALL_AGENTS } from "./oracle.ts";
 
 /**

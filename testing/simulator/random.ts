@@ -1,5 +1,5 @@
-import type { Random } from "../../api/actor/ports.ts";
-import { seededRandom } from "../../platform/clock.ts";
+import type { Random } from "../../base/api/actor/ports.ts";
+import { seededRandom } from "../../base/platform/clock.ts";
 
 /** An independent random stream for one aspect of a run: drawing from it does not affect the other streams. */
 export class SeededRandom {

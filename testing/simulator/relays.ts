@@ -1,10 +1,10 @@
 /** Questions that check `later` and `ctx.emit`: a bookkeeper counts one, emits its count, and has another answer it. */
 
-import type { ActorContext } from "../../api/actor/context.ts";
-import { later } from "../../api/actor/later.ts";
-import type { ActorRef } from "../../api/actor/ref.ts";
-import { type Result, ready } from "../../api/actor/result.ts";
-import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
+import type { ActorContext } from "../../base/api/actor/context.ts";
+import { later } from "../../base/api/actor/later.ts";
+import type { ActorRef } from "../../base/api/actor/ref.ts";
+import { type Result, ready } from "../../base/api/actor/result.ts";
+import type { EmittedEvent } from "../../base/api/mesh/mesh-events.ts";
 import type { Oracle } from "./oracle.ts";
 
 /** A question whose answer is its number. Each bookkeeper of `via` passes it on, after a turn of `takesMs`. */

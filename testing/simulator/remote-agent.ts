@@ -1,6 +1,6 @@
-import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import type { ActorContext } from "../../api/actor/context.ts";
-import { conflict, ready } from "../../api/actor/result.ts";
+import { type Behavior, defineAgent } from "../../base/api/actor/behavior.ts";
+import type { ActorContext } from "../../base/api/actor/context.ts";
+import { conflict, ready } from "../../base/api/actor/result.ts";
 import type { AgentFaults } from "./agent-faults.ts";
 import type { Oracle } from "./oracle.ts";
 import type { NearSide, SimulatedSystems } from "./remote-systems.ts";

@@ -1,10 +1,10 @@
-import { deadlineError, MeshError } from "../../api/actor/errors.ts";
+import { deadlineError, MeshError } from "../../base/api/actor/errors.ts";
 import {
   DoneIds,
   type LinkFrame,
   LinkReceiver,
   LinkSender,
-} from "../../network/nodes/transport/link.ts";
+} from "../../features/network/nodes/transport/link.ts";
 import type { Network } from "./network.ts";
 import type { Oracle } from "./oracle.ts";
 import type { Measured, Replays } from "./replays.ts";

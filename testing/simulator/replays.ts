@@ -1,6 +1,6 @@
-import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
-import { impedanceClassName } from "../../coordination/topology/impedance-class.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
+import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
+import { impedanceClassName } from "../../base/coordination/topology/impedance-class.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
 import { hash32 } from "../demo/synthetic-traces.ts";
 import type { TraceMix } from "../demo/traces.ts";
 import type { LivePicture } from "./live-picture.ts";

@@ -1,4 +1,4 @@
-import type { TopologyOptions } from "../../coordination/topology/topology.ts";
+import type { TopologyOptions } from "../../base/coordination/topology/topology.ts";
 import { DENSE_LOAD, HOURLY_LOAD, type Load } from "./workload.ts";
 
 /** Maximum agents in a simulation. */

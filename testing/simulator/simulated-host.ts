@@ -1,7 +1,7 @@
-import type { Behavior } from "../../api/actor/behavior.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 import type { MainServicesPorts } from "../../runtime/main/main-ports.ts";
 import { MainServices } from "../../runtime/main/main-services.ts";
 import type { SimulatedJournal } from "./simulated-journal.ts";

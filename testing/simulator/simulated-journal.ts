@@ -6,13 +6,13 @@ import {
   requestWrite,
 } from "../../actors/thread/journal-memory.ts";
 import type { JournalPlan } from "../../actors/thread/memory.ts";
-import type { Cut, CutMessage } from "../../api/mesh/cut.ts";
-import type { PredictorKind } from "../../coordination/prediction/prediction.ts";
+import type { Cut, CutMessage } from "../../base/api/mesh/cut.ts";
+import type { PredictorKind } from "../../base/coordination/prediction/prediction.ts";
 import {
   createTopology,
   type TopologyOptions,
   topologySize,
-} from "../../coordination/topology/topology.ts";
+} from "../../base/coordination/topology/topology.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import { endedEntry } from "../../mailbox/journal-entry.ts";
 import { controlOf, highestEpoch } from "../../mailbox/lanes.ts";

@@ -1,20 +1,20 @@
 import type { MeshPlan } from "../../actors/thread/memory.ts";
-import type { Behavior } from "../../api/actor/behavior.ts";
-import type { Log } from "../../api/actor/ports.ts";
-import type { MeshStatus } from "../../api/mesh/status-api.ts";
-import type { ConflictLog } from "../../api/services/conflict-log.ts";
-import type { Kpis } from "../../coordination/kpis/kpis.ts";
-import { createCapabilityTable } from "../../coordination/registry/capability.ts";
-import { createRegistry } from "../../coordination/registry/registry.ts";
-import { indexOfAddress } from "../../coordination/topology/address.ts";
-import { placeIndices } from "../../coordination/topology/placement.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
+import type { MeshStatus } from "../../base/api/mesh/status-api.ts";
+import type { ConflictLog } from "../../base/api/services/conflict-log.ts";
+import type { Kpis } from "../../base/coordination/kpis/kpis.ts";
+import { createCapabilityTable } from "../../base/coordination/registry/capability.ts";
+import { createRegistry } from "../../base/coordination/registry/registry.ts";
+import { indexOfAddress } from "../../base/coordination/topology/address.ts";
+import { placeIndices } from "../../base/coordination/topology/placement.ts";
 import {
   createTopology,
   type Topology,
   type TopologyOptions,
-} from "../../coordination/topology/topology.ts";
-import { pauseOn } from "../../platform/promises.ts";
-import { microtasksDone, turnOfEventLoop } from "../../platform/scheduler.ts";
+} from "../../base/coordination/topology/topology.ts";
+import { pauseOn } from "../../base/platform/promises.ts";
+import { microtasksDone, turnOfEventLoop } from "../../base/platform/scheduler.ts";
 import { barePlan } from "../../runtime/config/bare-plan.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { MainServices } from "../../runtime/main/main-services.ts";

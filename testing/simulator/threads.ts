@@ -1,7 +1,12 @@
 import type { Failpoint } from "../../actors/thread/context.ts";
 import { type MeshPlan, viewMemory } from "../../actors/thread/memory.ts";
-import type { Behavior } from "../../api/actor/behavior.ts";
-import type { Log } from "../../api/actor/ports.ts";
+import type { Behavior } from "../../base/api/actor/behavior.ts";
+import type { Log } from "../../base/api/actor/ports.ts";
+import { seededRandom } from "../../base/platform/clock.ts";
+import {
+  type ContinuationTracer,
+  traceContinuations,
+} from "../../base/platform/continuation-tracer.ts";
 import { lieDown, standUp } from "../../mailbox/doorbell.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import {
@@ -12,8 +17,6 @@ import {
   CONTROL_STATE,
   ThreadState,
 } from "../../mailbox/layout.ts";
-import { seededRandom } from "../../platform/clock.ts";
-import { type ContinuationTracer, traceContinuations } from "../../platform/continuation-tracer.ts";
 import type { Death } from "../../runtime/dispatch/crash-recovery.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { bootWorker, stopWorker } from "../../runtime/workers/worker-boot.ts";

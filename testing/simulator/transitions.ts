@@ -1,8 +1,12 @@
-import type { CircuitEvent } from "../../api/services/circuit-api.ts";
-import type { ModeEvent } from "../../api/services/mode-api.ts";
-import { ACTIVE } from "../../coordination/registry/agent-state.ts";
-import { CIRCUIT_MARKS } from "../../coordination/routing/routes.ts";
-import { MODES, type OperatingMode, rankOf } from "../../coordination/safeguards/operating-mode.ts";
+import type { CircuitEvent } from "../../base/api/services/circuit-api.ts";
+import type { ModeEvent } from "../../base/api/services/mode-api.ts";
+import { ACTIVE } from "../../base/coordination/registry/agent-state.ts";
+import { CIRCUIT_MARKS } from "../../base/coordination/routing/routes.ts";
+import {
+  MODES,
+  type OperatingMode,
+  rankOf,
+} from "../../base/coordination/safeguards/operating-mode.ts";
 import type { MainServices } from "../../runtime/main/main-services.ts";
 import type { Oracle } from "./oracle.ts";
 import type { VirtualTime } from "./virtual-time.ts";

@@ -1,7 +1,7 @@
 import { type TimerId, TimerWheel } from "../../actors/thread/timer-wheel.ts";
-import type { Clock } from "../../api/actor/ports.ts";
-import { wallNowMs } from "../../platform/clock.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
+import type { Clock } from "../../base/api/actor/ports.ts";
+import { wallNowMs } from "../../base/platform/clock.ts";
+import type { Scheduler } from "../../base/platform/scheduler.ts";
 
 /** The cost of reading the clock, ms. Nothing else advances virtual time while a thread works. */
 const READING_MS = 0.001;

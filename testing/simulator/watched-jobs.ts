@@ -1,8 +1,8 @@
 /** Jobs that check death watch: a bookkeeper spawns a child, which reports to another bookkeeper and stops. */
 
-import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import type { ActorContext, Priority } from "../../api/actor/context.ts";
-import type { ActorRef } from "../../api/actor/ref.ts";
+import { type Behavior, defineAgent } from "../../base/api/actor/behavior.ts";
+import type { ActorContext, Priority } from "../../base/api/actor/context.ts";
+import type { ActorRef } from "../../base/api/actor/ref.ts";
 import type { Oracle } from "./oracle.ts";
 
 /** Asks a bookkeeper to spawn a child that reports to `watcher`, or is a report of the child `reporter`. */

@@ -1,9 +1,9 @@
 import { assert, describe, test } from "vitest";
-import type { GatherResult } from "../../api/mesh/operation-api.ts";
+import type { GatherResult } from "../../base/api/mesh/operation-api.ts";
 import {
   IMPEDANCE_CLASSES,
   type ImpedanceClass,
-} from "../../coordination/topology/impedance-class.ts";
+} from "../../base/coordination/topology/impedance-class.ts";
 import { startMesh } from "../../test/support/mesh.ts";
 import { profile } from "../../test/support/simulated.ts";
 import { type LivePicture, takePicture } from "./live-picture.ts";

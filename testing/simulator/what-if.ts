@@ -1,7 +1,7 @@
 import { resolveRef } from "../../actors/cell/resolve.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { refOf } from "../../coordination/registry/child-ref.ts";
+import { MeshError } from "../../base/api/actor/errors.ts";
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
+import { refOf } from "../../base/coordination/registry/child-ref.ts";
 import { loadTraceMix } from "../demo/traces.ts";
 import type { Fault } from "./faults.ts";
 import type { LivePicture } from "./live-picture.ts";

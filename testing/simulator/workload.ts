@@ -1,4 +1,4 @@
-import type { CascadeResult, GatherResult, Operation } from "../../api/mesh/operation-api.ts";
+import type { CascadeResult, GatherResult, Operation } from "../../base/api/mesh/operation-api.ts";
 import type { MainServices } from "../../runtime/main/main-services.ts";
 import type { Accounts } from "./accounts.ts";
 import { Event } from "./event-trace.ts";

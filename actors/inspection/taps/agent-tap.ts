@@ -1,10 +1,10 @@
 /** Records the turns of one tapped agent. Only its cell has a tap, and only the general path of a turn calls it. */
 
-import type { Later } from "../../../api/actor/later.ts";
-import type { Receipt } from "../../../api/actor/receipt.ts";
-import type { Answer } from "../../../api/actor/result.ts";
-import type { TapEntry, TappedSend, TurnEnd } from "../../../api/services/tap-api.ts";
-import { defined } from "../../../coordination/primitives/values.ts";
+import type { Later } from "../../../base/api/actor/later.ts";
+import type { Receipt } from "../../../base/api/actor/receipt.ts";
+import type { Answer } from "../../../base/api/actor/result.ts";
+import type { TapEntry, TappedSend, TurnEnd } from "../../../base/api/services/tap-api.ts";
+import { defined } from "../../../base/coordination/primitives/values.ts";
 import type { AgentCell } from "../../cell/cell.ts";
 import type { TurnTap } from "../../cell/turn-tap.ts";
 import { isName, recipientOf } from "../../thread/addresses.ts";

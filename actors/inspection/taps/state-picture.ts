@@ -1,6 +1,6 @@
 /** Finds what a turn has changed in a state, by comparing two limited copies of it. */
 import { inspect, types } from "node:util";
-import type { StateChange } from "../../../api/services/tap-api.ts";
+import type { StateChange } from "../../../base/api/services/tap-api.ts";
 import { printedLine } from "../printed.ts";
 import { shownProperty, shownValue } from "../shown-value.ts";
 

@@ -1,5 +1,5 @@
 /** The entries that wait on a worker for one console's tap. */
-import type { TapEntry } from "../../../api/services/tap-api.ts";
+import type { TapEntry } from "../../../base/api/services/tap-api.ts";
 
 /** Between two reads, a tap records at most this many turns, and copies about this many values of their states. */
 const MAX_TURNS = 200;

@@ -1,10 +1,10 @@
 /** Collects what one turn of a tapped agent does. */
-import { thrownMessage } from "../../../api/actor/error-details.ts";
-import { isRefusal } from "../../../api/actor/refusal.ts";
-import type { Answer } from "../../../api/actor/result.ts";
-import type { TappedSend, TappedTurn, TurnEnd } from "../../../api/services/tap-api.ts";
+import { thrownMessage } from "../../../base/api/actor/error-details.ts";
+import { isRefusal } from "../../../base/api/actor/refusal.ts";
+import type { Answer } from "../../../base/api/actor/result.ts";
+import type { TappedSend, TappedTurn, TurnEnd } from "../../../base/api/services/tap-api.ts";
+import { toDateMs } from "../../../base/platform/dates.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../../mailbox/frame.ts";
-import { toDateMs } from "../../../platform/dates.ts";
 import type { AgentCell } from "../../cell/cell.ts";
 import { addressIn } from "../../thread/addresses.ts";
 import { isOutside } from "../../thread/message-id.ts";

@@ -1,5 +1,5 @@
 /** The taps of one worker, which main opens, reads and closes with control requests. */
-import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
+import { getOrCreate } from "../../../base/coordination/primitives/bounded-map.ts";
 import type { AgentCell } from "../../cell/cell.ts";
 import type { CellTable } from "../../cell/cell-table.ts";
 import type { ThreadContext } from "../../thread/context.ts";

@@ -1,6 +1,6 @@
 /** `alerts`: lists the alerts that are firing, or sends a test. */
-import { MeshError } from "../../../api/actor/errors.ts";
-import type { Alert, WebhookStatus } from "../../../api/services/alert-api.ts";
+import { MeshError } from "../../../base/api/actor/errors.ts";
+import type { Alert, WebhookStatus } from "../../../base/api/services/alert-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { choiceArgument } from "../../command/parameters.ts";
 import { formatMoment } from "../../terminal/format.ts";

@@ -1,7 +1,7 @@
 /** `browse`: opens an agent's state level by level, and lists a named agent's tables by pages. */
-import type { BrowsedPage } from "../../../api/named/browse.ts";
-import type { TableKey } from "../../../api/named/tables.ts";
-import { parseJson } from "../../../coordination/primitives/values.ts";
+import type { BrowsedPage } from "../../../base/api/named/browse.ts";
+import type { TableKey } from "../../../base/api/named/tables.ts";
+import { parseJson } from "../../../base/coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { addressArgument, option, textOption } from "../../command/parameters.ts";
 import { lines, text } from "../../command/values.ts";

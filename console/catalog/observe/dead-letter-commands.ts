@@ -1,9 +1,9 @@
 /** `dead-letters`: lists, counts, replays and discards undeliverable messages. */
 
-import type { DeadLetter, DeadLetters } from "../../../api/mesh/dead-letter-api.ts";
-import { DEAD_LETTER_REASONS } from "../../../api/mesh/dead-letter-reasons.ts";
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
-import { defined } from "../../../coordination/primitives/values.ts";
+import type { DeadLetter, DeadLetters } from "../../../base/api/mesh/dead-letter-api.ts";
+import { DEAD_LETTER_REASONS } from "../../../base/api/mesh/dead-letter-reasons.ts";
+import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
+import { defined } from "../../../base/coordination/primitives/values.ts";
 import { briefly, type MeshCommand, meshCommand } from "../../command/command.ts";
 import {
   addressOption,

@@ -1,9 +1,9 @@
 /** `find`: lists the agents of a role by their states, or those of a kind by their index fields. */
 
-import type { MeshWithKinds } from "../../../api/mesh/mesh-api.ts";
-import type { RoleMatch } from "../../../api/mesh/role-queries.ts";
-import type { Match, Where } from "../../../api/named/queries.ts";
-import { defined, parseJson } from "../../../coordination/primitives/values.ts";
+import type { MeshWithKinds } from "../../../base/api/mesh/mesh-api.ts";
+import type { RoleMatch } from "../../../base/api/mesh/role-queries.ts";
+import type { Match, Where } from "../../../base/api/named/queries.ts";
+import { defined, parseJson } from "../../../base/coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { argument, countOption, flagOption, option, textOption } from "../../command/parameters.ts";
 import { anything, text } from "../../command/values.ts";

@@ -1,5 +1,5 @@
 /** `health`: the daily check. */
-import { systemClock } from "../../../platform/clock.ts";
+import { systemClock } from "../../../base/platform/clock.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { type HealthReport, healthOf } from "../../reports/health.ts";
 import { renderLines } from "../../terminal/check-line.ts";

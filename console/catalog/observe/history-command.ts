@@ -1,6 +1,6 @@
 /** `history`: lists finished operations, across all nodes that share a store. */
 
-import type { RecordedOperation } from "../../../api/services/trace-api.ts";
+import type { RecordedOperation } from "../../../base/api/services/trace-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { countOption } from "../../command/parameters.ts";
 import { formatDuration, formatMoment, formatNumber } from "../../terminal/format.ts";

@@ -1,10 +1,10 @@
 /** `incident`: runs the automatable steps of the runbook for an unresponsive sector, part of the tree or named agent. */
 
-import { UnknownActorError } from "../../../api/actor/errors.ts";
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
-import { keyOfName } from "../../../api/named/name.ts";
-import { expectedAgent, isTreeName } from "../../../coordination/topology/address.ts";
-import { systemClock } from "../../../platform/clock.ts";
+import { UnknownActorError } from "../../../base/api/actor/errors.ts";
+import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
+import { keyOfName } from "../../../base/api/named/name.ts";
+import { expectedAgent, isTreeName } from "../../../base/coordination/topology/address.ts";
+import { systemClock } from "../../../base/platform/clock.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { isNameIn } from "../../command/named-call.ts";
 import { addressArgument, flagOption } from "../../command/parameters.ts";

@@ -1,8 +1,8 @@
 /** `kpis`: shows the key performance indicators against their targets. */
 
-import type { Kpi } from "../../../coordination/kpis/kpi.ts";
-import { type HistorySpan, nextPeriodMs } from "../../../coordination/kpis/kpi-history.ts";
-import { splitCamelCase } from "../../../coordination/primitives/values.ts";
+import type { Kpi } from "../../../base/coordination/kpis/kpi.ts";
+import { type HistorySpan, nextPeriodMs } from "../../../base/coordination/kpis/kpi-history.ts";
+import { splitCamelCase } from "../../../base/coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { choiceOption } from "../../command/parameters.ts";
 import { AVAILABILITY_MEANING, lastHourNote } from "../../reports/health.ts";

@@ -1,11 +1,11 @@
 /** `logs`: the newest lines of the mesh's log. */
 
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
-import type { LogEntry, LogEntryLevel } from "../../../api/services/log-api.ts";
-import { isInTreePart, isTreeName } from "../../../coordination/topology/address.ts";
-import { namesOfMember } from "../../../coordination/topology/live-names.ts";
-import { systemClock } from "../../../platform/clock.ts";
-import { RECENT_LINES } from "../../../platform/logging/recent-log.ts";
+import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
+import type { LogEntry, LogEntryLevel } from "../../../base/api/services/log-api.ts";
+import { isInTreePart, isTreeName } from "../../../base/coordination/topology/address.ts";
+import { namesOfMember } from "../../../base/coordination/topology/live-names.ts";
+import { systemClock } from "../../../base/platform/clock.ts";
+import { RECENT_LINES } from "../../../base/platform/logging/recent-log.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import {
   addressArgument,

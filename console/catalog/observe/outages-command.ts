@@ -1,10 +1,10 @@
 /** `outages`: when services were down, why, and what was done. */
-import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
-import { hasMembers } from "../../../api/named/devices.ts";
-import type { ServiceOutage } from "../../../api/named/services.ts";
-import { describeRestartEnd } from "../../../coordination/registry/agent-health.ts";
-import { wallClock } from "../../../platform/clock.ts";
+import { InvalidOptionError, MeshError } from "../../../base/api/actor/errors.ts";
+import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
+import { hasMembers } from "../../../base/api/named/devices.ts";
+import type { ServiceOutage } from "../../../base/api/named/services.ts";
+import { describeRestartEnd } from "../../../base/coordination/registry/agent-health.ts";
+import { wallClock } from "../../../base/platform/clock.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { addressArgument, countOption, durationOption } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";

@@ -1,7 +1,7 @@
 /** `runs`: lists, shows, cancels and replays the runs of named agents. */
-import { MeshError } from "../../../api/actor/errors.ts";
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
-import type { RunDetails, RunEntry, RunSummary, Runs } from "../../../api/named/runs.ts";
+import { MeshError } from "../../../base/api/actor/errors.ts";
+import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
+import type { RunDetails, RunEntry, RunSummary, Runs } from "../../../base/api/named/runs.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import {
   addressArgument,

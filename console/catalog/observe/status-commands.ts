@@ -1,7 +1,7 @@
 /** Commands that show the whole mesh: status, tree, top. They read only shared memory. */
 
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
-import { indexOfAddress, isTreeSelection } from "../../../coordination/topology/address.ts";
+import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
+import { indexOfAddress, isTreeSelection } from "../../../base/coordination/topology/address.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import {
   addressArgument,

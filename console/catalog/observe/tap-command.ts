@@ -1,6 +1,6 @@
 /** `tap`: shows each turn of an agent as it happens. */
 
-import type { TapEntry } from "../../../api/services/tap-api.ts";
+import type { TapEntry } from "../../../base/api/services/tap-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { STANDARD_STREAM } from "../../command/file-streams.ts";
 import { addressArgument, countOption } from "../../command/parameters.ts";

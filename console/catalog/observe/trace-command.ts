@@ -1,7 +1,7 @@
 /** `trace`: shows a message's causal chain or an operation's paths, hop by hop with timings. */
 
-import type { Hop, OperationTrace, Trace } from "../../../api/services/trace-api.ts";
-import { defined } from "../../../coordination/primitives/values.ts";
+import type { Hop, OperationTrace, Trace } from "../../../base/api/services/trace-api.ts";
+import { defined } from "../../../base/coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { addressArgument, addressOption, countOption } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";

@@ -1,17 +1,17 @@
 /** `why`: shows what agents are processing and what is blocking them. */
 
-import type { TaskRefusal } from "../../../api/actor/delegation.ts";
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
-import type { AvoidedRoute } from "../../../api/mesh/operation-api.ts";
-import type { ClassRecord, Misassignment, OpenTask } from "../../../api/mesh/task-api.ts";
-import type { Frozen } from "../../../api/services/freeze-api.ts";
-import type { Sender, Why } from "../../../api/services/why-api.ts";
-import type { AgentHealth } from "../../../coordination/registry/agent-health.ts";
+import type { TaskRefusal } from "../../../base/api/actor/delegation.ts";
+import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
+import type { AvoidedRoute } from "../../../base/api/mesh/operation-api.ts";
+import type { ClassRecord, Misassignment, OpenTask } from "../../../base/api/mesh/task-api.ts";
+import type { Frozen } from "../../../base/api/services/freeze-api.ts";
+import type { Sender, Why } from "../../../base/api/services/why-api.ts";
+import type { AgentHealth } from "../../../base/coordination/registry/agent-health.ts";
 import {
   isInTreePart,
   isTreeSelection,
   withoutTreeName,
-} from "../../../coordination/topology/address.ts";
+} from "../../../base/coordination/topology/address.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { addressArgument } from "../../command/parameters.ts";
 import { addresses } from "../../command/values.ts";

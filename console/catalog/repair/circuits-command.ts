@@ -1,6 +1,6 @@
 /** `circuits`: lists, trips and resets circuit breakers. */
 
-import type { CircuitStatus } from "../../../api/services/circuit-api.ts";
+import type { CircuitStatus } from "../../../base/api/services/circuit-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { addressArgument, choiceArgument, textOption } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";

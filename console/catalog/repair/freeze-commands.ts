@@ -1,11 +1,11 @@
 /** `freeze` and `thaw`: pause and resume a mesh. */
 import { resolve } from "node:path";
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
 import {
   describeLateWorkers,
   type FreezeResult,
   type ThawResult,
-} from "../../../api/services/freeze-api.ts";
+} from "../../../base/api/services/freeze-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { flagOption, scopeArgument } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";

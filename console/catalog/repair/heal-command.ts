@@ -1,7 +1,7 @@
 /** `heal`: finds problems, reports its plan, repairs them, and checks the result. */
 
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
-import type { HealFinding, HealRemedy, HealResult } from "../../../api/services/heal-api.ts";
+import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
+import type { HealFinding, HealRemedy, HealResult } from "../../../base/api/services/heal-api.ts";
 import { type OperationsMet, operationsMet } from "../../command/blast-radius.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { flagOption } from "../../command/parameters.ts";

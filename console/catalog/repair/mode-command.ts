@@ -1,7 +1,7 @@
 /** `mode`: shows or overrides the operating mode and its restrictions. */
 
-import type { ModeStatus } from "../../../api/services/mode-api.ts";
-import { MODES } from "../../../coordination/safeguards/operating-mode.ts";
+import type { ModeStatus } from "../../../base/api/services/mode-api.ts";
+import { MODES } from "../../../base/coordination/safeguards/operating-mode.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { choiceArgument } from "../../command/parameters.ts";
 import { formatMoment, formatNumber } from "../../terminal/format.ts";

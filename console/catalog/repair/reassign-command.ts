@@ -1,7 +1,7 @@
 /** `reassign`: moves agents' delegated tasks to other agents. */
 
-import type { Reassignment, ReassignResult } from "../../../api/mesh/task-api.ts";
-import { defined } from "../../../coordination/primitives/values.ts";
+import type { Reassignment, ReassignResult } from "../../../base/api/mesh/task-api.ts";
+import { defined } from "../../../base/coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { addressArgument, durationOption } from "../../command/parameters.ts";
 import { addresses } from "../../command/values.ts";

@@ -1,10 +1,10 @@
 /** `reload`: switches agents to the current version of their module. */
 
 import { resolve } from "node:path";
-import { MeshError } from "../../../api/actor/errors.ts";
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
-import type { MemberChanges } from "../../../api/named/services.ts";
-import type { ReloadResult } from "../../../api/services/reload-api.ts";
+import { MeshError } from "../../../base/api/actor/errors.ts";
+import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
+import type { MemberChanges } from "../../../base/api/named/services.ts";
+import type { ReloadResult } from "../../../base/api/services/reload-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { durationOption, flagOption } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";

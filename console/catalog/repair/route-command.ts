@@ -1,10 +1,10 @@
 /** `route`: manages the agents and classes that traffic avoids. */
 
-import type { AvoidedRoute } from "../../../api/mesh/operation-api.ts";
-import { hasMembers } from "../../../api/named/devices.ts";
-import { kindOfName } from "../../../api/named/name.ts";
-import { defined } from "../../../coordination/primitives/values.ts";
-import { withTreeName } from "../../../coordination/topology/address.ts";
+import type { AvoidedRoute } from "../../../base/api/mesh/operation-api.ts";
+import { hasMembers } from "../../../base/api/named/devices.ts";
+import { kindOfName } from "../../../base/api/named/name.ts";
+import { defined } from "../../../base/coordination/primitives/values.ts";
+import { withTreeName } from "../../../base/coordination/topology/address.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { choiceArgument, option, scopeArgument, textOption } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";

@@ -1,6 +1,6 @@
 /** `scale`: adds or removes agents while the mesh runs. */
 
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
 import type {
   GrowResult,
   ScaledCluster,
@@ -8,8 +8,8 @@ import type {
   ScaleStatus,
   ShrinkOptions,
   ShrinkResult,
-} from "../../../api/services/scale-api.ts";
-import { defined } from "../../../coordination/primitives/values.ts";
+} from "../../../base/api/services/scale-api.ts";
+import { defined } from "../../../base/coordination/primitives/values.ts";
 import { type OperationsMet, operationsMet } from "../../command/blast-radius.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import {

@@ -1,6 +1,6 @@
 /** `undo`: reverts the last change. */
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
-import type { RestartResult } from "../../../api/services/restart-api.ts";
+import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
+import type { RestartResult } from "../../../base/api/services/restart-api.ts";
 import type { OperationsMet } from "../../command/blast-radius.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { meshCommandNamed } from "../../command/line.ts";

@@ -6,11 +6,11 @@ import {
   ChainCheck,
   type ChainHead,
   EMPTY_CHAIN,
-} from "../../../coordination/conflicts/log-chain.ts";
-import { fingerprintOf } from "../../../trust/crypto/identity.ts";
-import { headSigner } from "../../../trust/crypto/signed-head.ts";
-import { logSignerKey } from "../../../trust/keys/log-signer.ts";
-import { readAnchor } from "../../../trust/logs/chain-anchor.ts";
+} from "../../../base/coordination/conflicts/log-chain.ts";
+import { fingerprintOf } from "../../../base/trust/crypto/identity.ts";
+import { headSigner } from "../../../base/trust/crypto/signed-head.ts";
+import { logSignerKey } from "../../../base/trust/keys/log-signer.ts";
+import { readAnchor } from "../../../base/trust/logs/chain-anchor.ts";
 import type { AuditEntry, NumberedEntry } from "../../operator/audit-entry.ts";
 import { type AuditQuery, fits } from "../../operator/audit-sink.ts";
 import {

@@ -1,7 +1,7 @@
 /** `audit`: lists, shows and verifies the audit log. */
 
-import type { AuditStore } from "../../../api/services/store-api.ts";
-import type { ChainHead } from "../../../coordination/conflicts/log-chain.ts";
+import type { AuditStore } from "../../../base/api/services/store-api.ts";
+import type { ChainHead } from "../../../base/coordination/conflicts/log-chain.ts";
 import { authorizerOf } from "../../catalog/operators-command.ts";
 import { type Arguments, type MeshCommand, meshCommand } from "../../command/command.ts";
 import {

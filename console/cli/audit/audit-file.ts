@@ -7,14 +7,14 @@
  *   audit/signer.sealed, signer.pub   the key that signs checkpoints and anchors, also for the conflict log
  *
  * A segment is named after the number of its first entry. Entries are hash-chained across segments
- * (coordination/conflicts/log-chain.ts). A checkpoint is an entry that signs the count and hash before it.
+ * (base/coordination/conflicts/log-chain.ts). A checkpoint is an entry that signs the count and hash before it.
  */
 
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import type { ChainHead } from "../../../coordination/conflicts/log-chain.ts";
-import { isRecord, parseJson } from "../../../coordination/primitives/values.ts";
-import { verifierOf } from "../../../trust/crypto/signatures.ts";
+import type { ChainHead } from "../../../base/coordination/conflicts/log-chain.ts";
+import { isRecord, parseJson } from "../../../base/coordination/primitives/values.ts";
+import { verifierOf } from "../../../base/trust/crypto/signatures.ts";
 import type { AuditEntry } from "../../operator/audit-entry.ts";
 
 /** The log name used in anchor signatures. It is fixed, because the anchor is read before the log's id is known. */

@@ -26,16 +26,20 @@ import {
   type ChainHead,
   EMPTY_CHAIN,
   extendChain,
-} from "../../../coordination/conflicts/log-chain.ts";
-import { syncDirectory } from "../../../platform/files/atomic-write.ts";
-import { isDiskFull } from "../../../platform/files/disk-full.ts";
-import { type FolderLock, lockFolder } from "../../../platform/locks/directory-lock.ts";
-import { fingerprintOf } from "../../../trust/crypto/identity.ts";
-import type { Signer } from "../../../trust/crypto/signatures.ts";
-import { signHead } from "../../../trust/crypto/signed-head.ts";
-import type { KeyEnvironment } from "../../../trust/keys/key-files.ts";
-import { logSigner } from "../../../trust/keys/log-signer.ts";
-import { ChainAnchor, readAnchor, readUnsignedAnchor } from "../../../trust/logs/chain-anchor.ts";
+} from "../../../base/coordination/conflicts/log-chain.ts";
+import { syncDirectory } from "../../../base/platform/files/atomic-write.ts";
+import { isDiskFull } from "../../../base/platform/files/disk-full.ts";
+import { type FolderLock, lockFolder } from "../../../base/platform/locks/directory-lock.ts";
+import { fingerprintOf } from "../../../base/trust/crypto/identity.ts";
+import type { Signer } from "../../../base/trust/crypto/signatures.ts";
+import { signHead } from "../../../base/trust/crypto/signed-head.ts";
+import type { KeyEnvironment } from "../../../base/trust/keys/key-files.ts";
+import { logSigner } from "../../../base/trust/keys/log-signer.ts";
+import {
+  ChainAnchor,
+  readAnchor,
+  readUnsignedAnchor,
+} from "../../../base/trust/logs/chain-anchor.ts";
 import type { AuditEntry, NumberedEntry } from "../../operator/audit-entry.ts";
 import type { AuditQuery, AuditSink } from "../../operator/audit-sink.ts";
 import { ConsoleError, errorMessageOf } from "../../terminal/exit.ts";

@@ -1,9 +1,9 @@
 /** `backup` and `restore`: save and restore a mesh snapshot with its conflict log. */
 
 import { dirname, resolve } from "node:path";
-import type { Backup, BackupResult } from "../../../api/mesh/backup-api.ts";
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
-import { backupsOf } from "../../../platform/files/data-paths.ts";
+import type { Backup, BackupResult } from "../../../base/api/mesh/backup-api.ts";
+import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
+import { backupsOf } from "../../../base/platform/files/data-paths.ts";
 import {
   type BackupList,
   latestBackup,

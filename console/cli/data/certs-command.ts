@@ -7,7 +7,7 @@ import {
   type TierCertificate,
   TierCertificates,
   type TierRequest,
-} from "../../../trust/keys/tier-certificates.ts";
+} from "../../../base/trust/keys/tier-certificates.ts";
 import { type Arguments, type MeshCommand, meshCommand } from "../../command/command.ts";
 import {
   choiceArgument,

@@ -12,8 +12,8 @@ import Module from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, assert, describe, test } from "vitest";
+import { TierCertificates, type TierRequest } from "../../../base/trust/keys/tier-certificates.ts";
 import { Person } from "../../../test/support/person.ts";
-import { TierCertificates, type TierRequest } from "../../../trust/keys/tier-certificates.ts";
 
 const root = mkdtempSync(join(tmpdir(), "mesh-certs-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));

@@ -3,9 +3,9 @@
 import { existsSync } from "node:fs";
 import { join, resolve, sep } from "node:path";
 import { pathToFileURL } from "node:url";
-import { MeshError } from "../../../api/actor/errors.ts";
-import type { NamedClient } from "../../../named/client.ts";
-import type { DamagedAgent } from "../../../named/stores/sqlite-check.ts";
+import { MeshError } from "../../../base/api/actor/errors.ts";
+import type { NamedClient } from "../../../features/named/client.ts";
+import type { DamagedAgent } from "../../../features/named/stores/sqlite-check.ts";
 import type { CheckReport } from "../../../runtime/damage/check.ts";
 import type { SalvageReport } from "../../../runtime/damage/salvage.ts";
 import type { DamageContext } from "../../../runtime/damage/start-files.ts";

@@ -4,8 +4,8 @@
  */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { attempt } from "../../../coordination/primitives/values.ts";
-import { filesOfRoot, giveNewFiles, identityOf } from "../../../platform/files/ownership.ts";
+import { attempt } from "../../../base/coordination/primitives/values.ts";
+import { filesOfRoot, giveNewFiles, identityOf } from "../../../base/platform/files/ownership.ts";
 import { JOURNAL_DIRECTORY } from "../../../storage/journal/journal-files.ts";
 import { type FrontEnd, say } from "../../command/front-end.ts";
 import { beforeProcessEnds } from "../../command/stop-signals.ts";

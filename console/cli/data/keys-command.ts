@@ -1,18 +1,18 @@
 /** `keys`: creates, lists, renews and revokes the identities of a mesh. */
 
-import { MeshError } from "../../../api/actor/errors.ts";
+import { MeshError } from "../../../base/api/actor/errors.ts";
 import {
   addressOf,
   agentsInScope,
   withoutTreeName,
   withTreeName,
-} from "../../../coordination/topology/address.ts";
-import type { IndexRange } from "../../../coordination/topology/placement.ts";
-import { createTopology, type Topology } from "../../../coordination/topology/topology.ts";
-import { systemClock } from "../../../platform/clock.ts";
-import { fingerprintOf } from "../../../trust/crypto/identity.ts";
-import { hasKeys, keyPaths } from "../../../trust/keys/key-files.ts";
-import { type KeyProgress, KeyStore } from "../../../trust/keys/key-store.ts";
+} from "../../../base/coordination/topology/address.ts";
+import type { IndexRange } from "../../../base/coordination/topology/placement.ts";
+import { createTopology, type Topology } from "../../../base/coordination/topology/topology.ts";
+import { systemClock } from "../../../base/platform/clock.ts";
+import { fingerprintOf } from "../../../base/trust/crypto/identity.ts";
+import { hasKeys, keyPaths } from "../../../base/trust/keys/key-files.ts";
+import { type KeyProgress, KeyStore } from "../../../base/trust/keys/key-store.ts";
 import { type OperationsMet, operationsMet } from "../../command/blast-radius.ts";
 import {
   type Arguments,

@@ -1,10 +1,10 @@
 /** `add` and `remove`: the members of a tree's groups and roles with `max`. */
 
-import { MeshError, UnknownActorError } from "../../../api/actor/errors.ts";
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
-import type { Added } from "../../../api/mesh/tree.ts";
-import { addressOf, indexOfAddress } from "../../../coordination/topology/address.ts";
-import { hasAgentAt, type PlacedTree } from "../../../coordination/topology/tree.ts";
+import { MeshError, UnknownActorError } from "../../../base/api/actor/errors.ts";
+import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
+import type { Added } from "../../../base/api/mesh/tree.ts";
+import { addressOf, indexOfAddress } from "../../../base/coordination/topology/address.ts";
+import { hasAgentAt, type PlacedTree } from "../../../base/coordination/topology/tree.ts";
 import {
   checkRemovable,
   livePartOf,

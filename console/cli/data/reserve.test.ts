@@ -2,7 +2,7 @@ import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { assert, test } from "vitest";
-import { KeyStore } from "../../../trust/keys/key-store.ts";
+import { KeyStore } from "../../../base/trust/keys/key-store.ts";
 import { reserveFor } from "./reserve.ts";
 
 const MESH = { sectors: 100, clustersPerSector: 10, agentsPerCluster: 30 };

@@ -3,10 +3,10 @@ import {
   createTopology,
   MAX_AGENTS,
   type TopologySize,
-} from "../../../coordination/topology/topology.ts";
+} from "../../../base/coordination/topology/topology.ts";
+import { readIdentities } from "../../../base/trust/keys/identity-file.ts";
+import { hasKeys, keyPaths, readKeys } from "../../../base/trust/keys/key-files.ts";
 import { sizeOfJournal } from "../../../storage/journal/journal-size.ts";
-import { readIdentities } from "../../../trust/keys/identity-file.ts";
-import { hasKeys, keyPaths, readKeys } from "../../../trust/keys/key-files.ts";
 
 /** One reserve slot per this many agents: a mesh of 30,000 can grow by at least 1,000. */
 const AGENTS_PER_PLACE = 30;

@@ -15,11 +15,15 @@ import {
 } from "node:fs";
 import { access, readdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { attempt } from "../../../coordination/primitives/values.ts";
-import { readIfPresent, replaceFile, syncDirectory } from "../../../platform/files/atomic-write.ts";
-import { JOURNAL_LOCK, RESTORE_PART } from "../../../platform/files/data-paths.ts";
-import { makeFolder } from "../../../platform/files/make-directory.ts";
-import { KERNEL_LOCK_SUFFIX, lockFolder } from "../../../platform/locks/directory-lock.ts";
+import { attempt } from "../../../base/coordination/primitives/values.ts";
+import {
+  readIfPresent,
+  replaceFile,
+  syncDirectory,
+} from "../../../base/platform/files/atomic-write.ts";
+import { JOURNAL_LOCK, RESTORE_PART } from "../../../base/platform/files/data-paths.ts";
+import { makeFolder } from "../../../base/platform/files/make-directory.ts";
+import { KERNEL_LOCK_SUFFIX, lockFolder } from "../../../base/platform/locks/directory-lock.ts";
 import { JOURNAL_DIRECTORY } from "../../../storage/journal/journal-files.ts";
 import { ConsoleError, errorMessageOf } from "../../terminal/exit.ts";
 

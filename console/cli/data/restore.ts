@@ -2,11 +2,12 @@
 
 import { chmod, copyFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import type { Backup } from "../../../api/mesh/backup-api.ts";
-import type { Cut } from "../../../api/mesh/cut.ts";
-import { flushDirectory, flushFile } from "../../../platform/files/atomic-write.ts";
-import { closeChunks } from "../../../platform/files/file-chunks.ts";
-import { makeFolder } from "../../../platform/files/make-directory.ts";
+import type { Backup } from "../../../base/api/mesh/backup-api.ts";
+import type { Cut } from "../../../base/api/mesh/cut.ts";
+import { flushDirectory, flushFile } from "../../../base/platform/files/atomic-write.ts";
+import { closeChunks } from "../../../base/platform/files/file-chunks.ts";
+import { makeFolder } from "../../../base/platform/files/make-directory.ts";
+import type { KeyEnvironment } from "../../../base/trust/keys/key-files.ts";
 import { STATE, verifyBackup } from "../../../runtime/backups/backup-files.ts";
 import { writeBackupRecord } from "../../../runtime/backups/backup-record.ts";
 import { withoutOperations } from "../../../runtime/backups/without-operations.ts";
@@ -15,7 +16,6 @@ import type { DroppedOperation } from "../../../storage/migrations/backup-operat
 import { operationsOf } from "../../../storage/migrations/backup-operations.ts";
 import { markPendingRestore } from "../../../storage/pending-restore.ts";
 import { adoptLog } from "../../../supervisors/conflicts/store/sqlite-log.ts";
-import type { KeyEnvironment } from "../../../trust/keys/key-files.ts";
 import { checkTarget, type Filling, fillDirectory } from "./restore-directory.ts";
 
 /** A restored data directory. */

@@ -1,6 +1,6 @@
 /** `set-secret`: gives a stopped mesh in PostgreSQL another join secret. */
-import { systemClock } from "../../../platform/clock.ts";
-import { readStore } from "../../../platform/databases/store-plan.ts";
+import { systemClock } from "../../../base/platform/clock.ts";
+import { readStore } from "../../../base/platform/databases/store-plan.ts";
 import { type FrontEndCommand, frontEndCommand } from "../../command/command.ts";
 import { textOption } from "../../command/parameters.ts";
 import { usageError } from "../../terminal/exit.ts";
@@ -37,7 +37,9 @@ export const setSecretCommand: FrontEndCommand = frontEndCommand({
         "set-secret",
         "expected the new secret in MESH_JOIN_SECRET: openssl rand -hex 32",
       );
-    const { replaceSecret } = await import("../../../network/nodes/postgres/mesh-secret.ts");
+    const { replaceSecret } = await import(
+      "../../../features/network/nodes/postgres/mesh-secret.ts"
+    );
     return { mesh, replaced: await replaceSecret(plan, mesh, secret, systemClock.dateMs()) };
   },
   render: ({ mesh, replaced }: Outcome) =>

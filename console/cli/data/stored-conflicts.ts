@@ -1,9 +1,9 @@
 /** Offline access to a stopped mesh's conflict log. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { type ConflictLog, promised } from "../../../api/services/conflict-log.ts";
-import { readStore } from "../../../platform/databases/store-plan.ts";
-import { logFiles, neverLogged } from "../../../platform/files/data-paths.ts";
+import { type ConflictLog, promised } from "../../../base/api/services/conflict-log.ts";
+import { readStore } from "../../../base/platform/databases/store-plan.ts";
+import { logFiles, neverLogged } from "../../../base/platform/files/data-paths.ts";
 import { JOURNAL_DIRECTORY } from "../../../storage/journal/journal-files.ts";
 import { MemoryLog } from "../../../supervisors/conflicts/store/memory-log.ts";
 import { PostgresLog } from "../../../supervisors/conflicts/store/postgres-log.ts";

@@ -2,11 +2,11 @@
 
 import { existsSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { MeshError } from "../../../api/actor/errors.ts";
-import type { Where } from "../../../api/named/queries.ts";
-import type { ExportProgress } from "../../../api/named/transfer.ts";
-import { defined } from "../../../coordination/primitives/values.ts";
-import { HOW_TO_FINISH } from "../../../named/transfer/unfinished.ts";
+import { MeshError } from "../../../base/api/actor/errors.ts";
+import type { Where } from "../../../base/api/named/queries.ts";
+import type { ExportProgress } from "../../../base/api/named/transfer.ts";
+import { defined } from "../../../base/coordination/primitives/values.ts";
+import { HOW_TO_FINISH } from "../../../features/named/transfer/unfinished.ts";
 import type { StoppedDirectory } from "../../../runtime/named/stopped-directory.ts";
 import { pendingSnapshot } from "../../../storage/pending-restore.ts";
 import {

@@ -2,17 +2,17 @@
 
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { MeshError } from "../../../api/actor/errors.ts";
-import type { Evidence } from "../../../api/services/trust-types.ts";
-import { parseJson } from "../../../coordination/primitives/values.ts";
-import { addressOf } from "../../../coordination/topology/address.ts";
-import { type Certificate, readCertificate } from "../../../trust/crypto/certificate.ts";
-import { type Proven, verifyEvidence } from "../../../trust/crypto/evidence.ts";
-import { fingerprintOf } from "../../../trust/crypto/identity.ts";
-import type { RevocationList } from "../../../trust/crypto/revocation.ts";
-import { readIdentities } from "../../../trust/keys/identity-file.ts";
-import { hasKeys, keyPaths, readKeys } from "../../../trust/keys/key-files.ts";
-import { readRevokedFile } from "../../../trust/keys/revoked-file.ts";
+import { MeshError } from "../../../base/api/actor/errors.ts";
+import type { Evidence } from "../../../base/api/services/trust-types.ts";
+import { parseJson } from "../../../base/coordination/primitives/values.ts";
+import { addressOf } from "../../../base/coordination/topology/address.ts";
+import { type Certificate, readCertificate } from "../../../base/trust/crypto/certificate.ts";
+import { type Proven, verifyEvidence } from "../../../base/trust/crypto/evidence.ts";
+import { fingerprintOf } from "../../../base/trust/crypto/identity.ts";
+import type { RevocationList } from "../../../base/trust/crypto/revocation.ts";
+import { readIdentities } from "../../../base/trust/keys/identity-file.ts";
+import { hasKeys, keyPaths, readKeys } from "../../../base/trust/keys/key-files.ts";
+import { readRevokedFile } from "../../../base/trust/keys/revoked-file.ts";
 import {
   type FrontEndCommand,
   frontEndCommand,

@@ -1,7 +1,7 @@
 /** `simulate`: runs the real runtime code in virtual time with injected faults, for one seed or many. */
 
-import type { MeshStatus } from "../../../api/mesh/status-api.ts";
-import type { Kpis } from "../../../coordination/kpis/kpis.ts";
+import type { MeshStatus } from "../../../base/api/mesh/status-api.ts";
+import type { Kpis } from "../../../base/coordination/kpis/kpis.ts";
 import type { TraceMix } from "../../../testing/demo/traces.ts";
 import { PROFILE_NAMES, profileNamed } from "../../../testing/simulator/faults.ts";
 import { MAX_SIMULATED_AGENTS } from "../../../testing/simulator/shape.ts";

@@ -1,7 +1,7 @@
 /** `simulate --scenario`: runs the user's own agents and checks under injected faults. */
 import { relative, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { importUserModule } from "../../../platform/modules/user-module.ts";
+import { importUserModule } from "../../../base/platform/modules/user-module.ts";
 import { FAULT_MIXES, type FaultMixName } from "../../../testing/fault-mixes.ts";
 import type { Definitions, Scenario, TestMeshOptions } from "../../../testing/test-mesh-api.ts";
 import { usageError } from "../../terminal/exit.ts";

@@ -2,8 +2,8 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
-import { parseJson } from "../../../coordination/primitives/values.ts";
-import { usableCores } from "../../../platform/cpu-quota.ts";
+import { parseJson } from "../../../base/coordination/primitives/values.ts";
+import { usableCores } from "../../../base/platform/cpu-quota.ts";
 import type { ScenarioFailure } from "../../../testing/scenario.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
 import { onStopSignals } from "../../command/stop-signals.ts";

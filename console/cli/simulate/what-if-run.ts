@@ -6,10 +6,10 @@
 import { spawn } from "node:child_process";
 import { constants, setPriority } from "node:os";
 import { fileURLToPath } from "node:url";
-import { attempt } from "../../../coordination/primitives/values.ts";
-import { codeUrl, loaderFlags } from "../../../platform/package-files.ts";
-import { Deferred, withDeadline } from "../../../platform/promises.ts";
-import { untilAborted } from "../../../platform/until-aborted.ts";
+import { attempt } from "../../../base/coordination/primitives/values.ts";
+import { codeUrl, loaderFlags } from "../../../base/platform/package-files.ts";
+import { Deferred, withDeadline } from "../../../base/platform/promises.ts";
+import { untilAborted } from "../../../base/platform/until-aborted.ts";
 import type { WhatIfOptions, WhatIfOutcome } from "../../../testing/simulator/what-if.ts";
 import type { OperationDocument } from "../../reports/operation-report.ts";
 import { ConsoleError } from "../../terminal/exit.ts";

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import type * as Yaml from "yaml";
-import { decodeTextFile, TextEncodingError } from "../../../platform/files/text-file.ts";
+import { decodeTextFile, TextEncodingError } from "../../../base/platform/files/text-file.ts";
 import { briefly } from "../../command/command.ts";
 import { camelCase } from "../../command/values.ts";
 import { codeOf, errorMessageOf } from "../../terminal/exit.ts";

@@ -6,11 +6,11 @@
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Tree, TreeChanges } from "../../../api/mesh/tree.ts";
-import { didYouMean } from "../../../coordination/nearest.ts";
-import { isRecord } from "../../../coordination/primitives/values.ts";
-import { MAX_AGENTS, shapeFor } from "../../../coordination/topology/shape.ts";
-import { shapeOfTree } from "../../../coordination/topology/tree.ts";
+import type { Tree, TreeChanges } from "../../../base/api/mesh/tree.ts";
+import { didYouMean } from "../../../base/coordination/nearest.ts";
+import { isRecord } from "../../../base/coordination/primitives/values.ts";
+import { MAX_AGENTS, shapeFor } from "../../../base/coordination/topology/shape.ts";
+import { shapeOfTree } from "../../../base/coordination/topology/tree.ts";
 import { namedTopology } from "../../../runtime/config/named-topology.ts";
 import { checkTreeChanges, readTree } from "../../../runtime/config/tree-option.ts";
 import { TRACE_PATTERNS, traceFilesAmong } from "../../../testing/demo/trace-names.ts";

@@ -1,9 +1,9 @@
 /** `doctor`: checks whether this machine can run a mesh. No running mesh is needed. */
 
-import { PRIORITY_ADVICE } from "../../../coordination/planning/contention.ts";
-import { defined } from "../../../coordination/primitives/values.ts";
-import { readStore } from "../../../platform/databases/store-plan.ts";
-import { isSupportedNode, MIN_NODE } from "../../../platform/node-version.ts";
+import { PRIORITY_ADVICE } from "../../../base/coordination/planning/contention.ts";
+import { defined } from "../../../base/coordination/primitives/values.ts";
+import { readStore } from "../../../base/platform/databases/store-plan.ts";
+import { isSupportedNode, MIN_NODE } from "../../../base/platform/node-version.ts";
 import { type FrontEndCommand, frontEndCommand } from "../../command/command.ts";
 import { dataFolder, type FrontEnd } from "../../command/front-end.ts";
 import { countOption, directoryOption, textOption } from "../../command/parameters.ts";

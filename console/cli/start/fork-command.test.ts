@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
 import { agentOf } from "./fork-command.ts";
 
 const meshOf = (module: string, agentOptions?: object) =>

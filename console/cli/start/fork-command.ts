@@ -5,8 +5,8 @@ import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync } from
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import type { Cut } from "../../../api/mesh/cut.ts";
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import type { Cut } from "../../../base/api/mesh/cut.ts";
+import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
 import { writeCut } from "../../../storage/freeze/cut-file.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { countOption, textOption } from "../../command/parameters.ts";

@@ -1,5 +1,5 @@
 /** What `start` says about joining. */
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
 import { joinTokenFile } from "../../../runtime/data/join-tokens.ts";
 import type { Settings } from "../../command/settings.ts";
 import { unmatchedRemark } from "../../reports/unmatched-names.ts";

@@ -1,12 +1,12 @@
 /** Converts settings to mesh options. */
 
 import { pathToFileURL } from "node:url";
-import type { Cut } from "../../../api/mesh/cut.ts";
-import type { MeshEvents } from "../../../api/mesh/mesh-events.ts";
-import type { MeshOptions } from "../../../api/mesh/mesh-options.ts";
-import type { NodeOptions } from "../../../api/mesh/node-api.ts";
-import { defined } from "../../../coordination/primitives/values.ts";
-import { codeUrl } from "../../../platform/package-files.ts";
+import type { Cut } from "../../../base/api/mesh/cut.ts";
+import type { MeshEvents } from "../../../base/api/mesh/mesh-events.ts";
+import type { MeshOptions } from "../../../base/api/mesh/mesh-options.ts";
+import type { NodeOptions } from "../../../base/api/mesh/node-api.ts";
+import { defined } from "../../../base/coordination/primitives/values.ts";
+import { codeUrl } from "../../../base/platform/package-files.ts";
 import { hasOnlyKinds, type Settings } from "../../command/settings.ts";
 
 /** Options that `start` supplies in addition to the settings. */

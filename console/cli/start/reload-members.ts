@@ -1,7 +1,7 @@
 /** Reads the config file of a running `start` again, for `reload --members`. */
-import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
-import type { MemberChanges } from "../../../api/named/services.ts";
+import { InvalidOptionError, MeshError } from "../../../base/api/actor/errors.ts";
+import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
+import type { MemberChanges } from "../../../base/api/named/services.ts";
 import { flagOf, SETTINGS, variableOf } from "../../command/settings.ts";
 import { keepVariables } from "../../process/start-variables.ts";
 import { ConfigError } from "../../terminal/exit.ts";

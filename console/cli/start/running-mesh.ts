@@ -1,17 +1,17 @@
 /** The life cycle of a mesh under `start`, from boot to shutdown. */
 
 import { basename, join } from "node:path";
-import { MeshError } from "../../../api/actor/errors.ts";
-import type { Cut } from "../../../api/mesh/cut.ts";
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
-import type { NodeOutage } from "../../../api/mesh/node-api.ts";
-import { countNamed } from "../../../named/stores/cut-counts.ts";
-import { defaultDataWaitMs, notifyReady, whenFree } from "../../../platform/deploys.ts";
-import { Deferred, withDeadline } from "../../../platform/promises.ts";
-import { unlessAborted } from "../../../platform/until-aborted.ts";
+import { MeshError } from "../../../base/api/actor/errors.ts";
+import type { Cut } from "../../../base/api/mesh/cut.ts";
+import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
+import type { NodeOutage } from "../../../base/api/mesh/node-api.ts";
+import { defaultDataWaitMs, notifyReady, whenFree } from "../../../base/platform/deploys.ts";
+import { Deferred, withDeadline } from "../../../base/platform/promises.ts";
+import { unlessAborted } from "../../../base/platform/until-aborted.ts";
+import { rootSecretFault } from "../../../base/trust/keys/root-proof.ts";
+import { countNamed } from "../../../features/named/stores/cut-counts.ts";
 import { defaultWorkers } from "../../../runtime/config/default-workers.ts";
 import { countStates } from "../../../storage/freeze/cut-states.ts";
-import { rootSecretFault } from "../../../trust/keys/root-proof.ts";
 import { renderReload } from "../../catalog/repair/reload-command.ts";
 import { type FrontEnd, say } from "../../command/front-end.ts";
 import { localLine, sizeOf } from "../../command/line.ts";

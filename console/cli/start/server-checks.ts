@@ -1,11 +1,11 @@
 /** Asks the servers of a mesh whether they keep what they acknowledge, for `doctor`. */
 
-import type { NodeOptions } from "../../../api/mesh/node-api.ts";
-import { errorText } from "../../../coordination/primitives/values.ts";
-import { PgClient } from "../../../platform/databases/postgres.ts";
-import { connectionConfig, storeError } from "../../../platform/databases/store-connection.ts";
-import type { StorePlan } from "../../../platform/databases/store-plan.ts";
-import { connectNats } from "../../../platform/nats-transport.ts";
+import type { NodeOptions } from "../../../base/api/mesh/node-api.ts";
+import { errorText } from "../../../base/coordination/primitives/values.ts";
+import { PgClient } from "../../../base/platform/databases/postgres.ts";
+import { connectionConfig, storeError } from "../../../base/platform/databases/store-connection.ts";
+import type { StorePlan } from "../../../base/platform/databases/store-plan.ts";
+import { connectNats } from "../../../base/platform/nats-transport.ts";
 import { type CheckLine, checkLine } from "../../terminal/check-line.ts";
 
 const TIMEOUT_MS = 5_000;

@@ -1,7 +1,7 @@
 /** Settings of V8 for a process that only watches a few services, usually on the machine that also runs them. */
 import { setFlagsFromString } from "node:v8";
-import type { MeshOptions } from "../../../api/mesh/mesh-options.ts";
-import { shrinkHeap } from "../../../platform/heap.ts";
+import type { MeshOptions } from "../../../base/api/mesh/mesh-options.ts";
+import { shrinkHeap } from "../../../base/platform/heap.ts";
 
 /** With more services, one call to all of them outgrows a small young generation. */
 const MAX_SERVICES = 500;

@@ -1,7 +1,7 @@
 /** The `start` command: boots a mesh in this process, serves its control socket, and drains it at the end. */
 
-import type { Cut } from "../../../api/mesh/cut.ts";
-import { defaultDataWaitMs, whenFree } from "../../../platform/deploys.ts";
+import type { Cut } from "../../../base/api/mesh/cut.ts";
+import { defaultDataWaitMs, whenFree } from "../../../base/platform/deploys.ts";
 import { readCut } from "../../../storage/freeze/cut-file.ts";
 import { assertRestoreFinished, pendingSnapshot } from "../../../storage/pending-restore.ts";
 import { type FrontEndCommand, frontEndCommand, type Parameter } from "../../command/command.ts";

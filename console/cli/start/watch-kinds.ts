@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { attempt } from "../../../coordination/primitives/values.ts";
+import { attempt } from "../../../base/coordination/primitives/values.ts";
 import { watchModules } from "../../../runtime/modules/module-watch.ts";
 import { type FrontEnd, say } from "../../command/front-end.ts";
 import { report } from "../../command/perform.ts";

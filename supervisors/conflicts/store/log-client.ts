@@ -1,17 +1,17 @@
 import type { MessagePort } from "node:worker_threads";
-import { MeshError } from "../../../api/actor/errors.ts";
+import { MeshError } from "../../../base/api/actor/errors.ts";
 import {
   type Append,
   type ConflictLog,
   forwardingLog,
   promised,
-} from "../../../api/services/conflict-log.ts";
-import { DatabaseThread } from "../../../platform/databases/database-thread.ts";
-import { servePassword } from "../../../platform/databases/postgres-password.ts";
-import type { StorePlan } from "../../../platform/databases/store-plan.ts";
-import { neverLogged } from "../../../platform/files/data-paths.ts";
-import { withinMs } from "../../../platform/promises.ts";
-import { makeLogSigner } from "../../../trust/keys/log-signer.ts";
+} from "../../../base/api/services/conflict-log.ts";
+import { DatabaseThread } from "../../../base/platform/databases/database-thread.ts";
+import { servePassword } from "../../../base/platform/databases/postgres-password.ts";
+import type { StorePlan } from "../../../base/platform/databases/store-plan.ts";
+import { neverLogged } from "../../../base/platform/files/data-paths.ts";
+import { withinMs } from "../../../base/platform/promises.ts";
+import { makeLogSigner } from "../../../base/trust/keys/log-signer.ts";
 import { MemoryLog } from "./memory-log.ts";
 
 /** Input of the log thread: a data directory, or a shared store plus the directory for this node's local files. */

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { logFiles } from "../../../platform/files/data-paths.ts";
+import { logFiles } from "../../../base/platform/files/data-paths.ts";
 import { copyLog } from "./log-copier.ts";
 
 test("a log that cannot be copied is reported with the database's reason", async () => {

@@ -1,9 +1,9 @@
 import { existsSync } from "node:fs";
 import { Worker } from "node:worker_threads";
-import { MeshError } from "../../../api/actor/errors.ts";
-import { logFiles } from "../../../platform/files/data-paths.ts";
-import { codeUrl, loaderFlags } from "../../../platform/package-files.ts";
-import { onThreadMessage } from "../../../platform/thread-messages.ts";
+import { MeshError } from "../../../base/api/actor/errors.ts";
+import { logFiles } from "../../../base/platform/files/data-paths.ts";
+import { codeUrl, loaderFlags } from "../../../base/platform/package-files.ts";
+import { onThreadMessage } from "../../../base/platform/thread-messages.ts";
 
 /** Input of the copy thread. */
 export interface CopyTask {

@@ -1,9 +1,9 @@
 /** Verifies the conflict log, or a copy that it makes, for `log-copier.ts`. Posts the number of entries, or throws. */
 import { closeSync, copyFileSync, existsSync, openSync } from "node:fs";
 import { parentPort, workerData } from "node:worker_threads";
-import type { Verification } from "../../../api/services/conflict-log.ts";
-import { openSqlite } from "../../../platform/databases/sqlite.ts";
-import { logFiles } from "../../../platform/files/data-paths.ts";
+import type { Verification } from "../../../base/api/services/conflict-log.ts";
+import { openSqlite } from "../../../base/platform/databases/sqlite.ts";
+import { logFiles } from "../../../base/platform/files/data-paths.ts";
 import type { CopyTask } from "./log-copier.ts";
 import { SqliteLog } from "./sqlite-log.ts";
 

@@ -1,16 +1,16 @@
 /** The thread that owns the conflict log, so that no other thread waits for a disk or server. See `log-client.ts`. */
 
 import { parentPort, workerData } from "node:worker_threads";
-import { MeshError } from "../../../api/actor/errors.ts";
-import { type ConflictLog, promised } from "../../../api/services/conflict-log.ts";
-import { closePort } from "../../../platform/databases/close-port.ts";
+import { MeshError } from "../../../base/api/actor/errors.ts";
+import { type ConflictLog, promised } from "../../../base/api/services/conflict-log.ts";
+import { closePort } from "../../../base/platform/databases/close-port.ts";
 import type {
   DatabaseReply,
   DatabaseRequest,
-} from "../../../platform/databases/database-thread.ts";
-import { passwordFromPort } from "../../../platform/databases/postgres-password.ts";
-import { isStructural } from "../../../platform/databases/sqlite-damage.ts";
-import { logFiles } from "../../../platform/files/data-paths.ts";
+} from "../../../base/platform/databases/database-thread.ts";
+import { passwordFromPort } from "../../../base/platform/databases/postgres-password.ts";
+import { isStructural } from "../../../base/platform/databases/sqlite-damage.ts";
+import { logFiles } from "../../../base/platform/files/data-paths.ts";
 import type { LogThreadData, OpenedLog } from "./log-client.ts";
 import { SqliteLog } from "./sqlite-log.ts";
 

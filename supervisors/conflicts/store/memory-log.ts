@@ -19,8 +19,8 @@ import {
   type RecordedOperation,
   surplusOf,
   type Verification,
-} from "../../../api/services/conflict-log.ts";
-import type { StoredAudit } from "../../../api/services/store-api.ts";
+} from "../../../base/api/services/conflict-log.ts";
+import type { StoredAudit } from "../../../base/api/services/store-api.ts";
 import type {
   ConflictRecord,
   EntryKind,
@@ -28,15 +28,15 @@ import type {
   LogEntry,
   QuarantineNote,
   Resolution,
-} from "../../../coordination/conflicts/conflict-entry.ts";
+} from "../../../base/coordination/conflicts/conflict-entry.ts";
 import {
   ChainCheck,
   type ChainHead,
   EMPTY_CHAIN,
   extendChain,
-} from "../../../coordination/conflicts/log-chain.ts";
-import { readValue } from "../../../coordination/conflicts/written-value.ts";
-import { systemClock } from "../../../platform/clock.ts";
+} from "../../../base/coordination/conflicts/log-chain.ts";
+import { readValue } from "../../../base/coordination/conflicts/written-value.ts";
+import { systemClock } from "../../../base/platform/clock.ts";
 
 /** Maximum entries kept. The oldest are dropped, together with their conflicts and notes. */
 const KEPT = 50_000;

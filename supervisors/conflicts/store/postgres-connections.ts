@@ -1,5 +1,5 @@
-import { MeshError } from "../../../api/actor/errors.ts";
-import { lockNode, type NodeLock } from "../../../platform/databases/node-lock.ts";
+import { MeshError } from "../../../base/api/actor/errors.ts";
+import { lockNode, type NodeLock } from "../../../base/platform/databases/node-lock.ts";
 import {
   CONNECT_MS,
   isOfServer,
@@ -8,12 +8,12 @@ import {
   type PgFailure,
   type PgRow,
   type PgValue,
-} from "../../../platform/databases/postgres.ts";
-import { migrate, schemaVersion } from "../../../platform/databases/postgres-migrations.ts";
-import { PgPool } from "../../../platform/databases/postgres-pool.ts";
-import { connectionConfig, storeError } from "../../../platform/databases/store-connection.ts";
-import type { StorePlan } from "../../../platform/databases/store-plan.ts";
-import { withinMs } from "../../../platform/promises.ts";
+} from "../../../base/platform/databases/postgres.ts";
+import { migrate, schemaVersion } from "../../../base/platform/databases/postgres-migrations.ts";
+import { PgPool } from "../../../base/platform/databases/postgres-pool.ts";
+import { connectionConfig, storeError } from "../../../base/platform/databases/store-connection.ts";
+import type { StorePlan } from "../../../base/platform/databases/store-plan.ts";
+import { withinMs } from "../../../base/platform/promises.ts";
 import { LOG_SCHEMA, SCHEMA_VERSION } from "./postgres-schema.ts";
 
 /** Write timeout. The connection is dropped along with the write. */

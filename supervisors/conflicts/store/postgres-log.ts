@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { MeshError } from "../../../api/actor/errors.ts";
+import { MeshError } from "../../../base/api/actor/errors.ts";
 import {
   type Append,
   type ConflictLog,
@@ -10,23 +10,23 @@ import {
   heldBy,
   type LogExpectation,
   type Verification,
-} from "../../../api/services/conflict-log.ts";
-import { type ChainHead, EMPTY_CHAIN } from "../../../coordination/conflicts/log-chain.ts";
-import { systemClock } from "../../../platform/clock.ts";
-import type { PgClient, PgRow, PgValue } from "../../../platform/databases/postgres.ts";
-import { SCHEMA_NAME } from "../../../platform/databases/postgres-migrations.ts";
-import type { StorePlan } from "../../../platform/databases/store-plan.ts";
-import { readIfPresent, replaceFile } from "../../../platform/files/atomic-write.ts";
-import { STORE_ANCHOR } from "../../../platform/files/data-paths.ts";
-import { SerialTasks } from "../../../platform/promises.ts";
-import { fingerprintOf, signerOf } from "../../../trust/crypto/identity.ts";
-import type { Signer } from "../../../trust/crypto/signatures.ts";
-import { headSigner } from "../../../trust/crypto/signed-head.ts";
-import type { KeyEnvironment } from "../../../trust/keys/key-files.ts";
-import { logSigner } from "../../../trust/keys/log-signer.ts";
-import { randomSecret } from "../../../trust/keys/sealed-file.ts";
-import { type Anchored, ChainAnchor, readAnchor } from "../../../trust/logs/chain-anchor.ts";
-import { SignedCheck } from "../../../trust/logs/signed-check.ts";
+} from "../../../base/api/services/conflict-log.ts";
+import { type ChainHead, EMPTY_CHAIN } from "../../../base/coordination/conflicts/log-chain.ts";
+import { systemClock } from "../../../base/platform/clock.ts";
+import type { PgClient, PgRow, PgValue } from "../../../base/platform/databases/postgres.ts";
+import { SCHEMA_NAME } from "../../../base/platform/databases/postgres-migrations.ts";
+import type { StorePlan } from "../../../base/platform/databases/store-plan.ts";
+import { readIfPresent, replaceFile } from "../../../base/platform/files/atomic-write.ts";
+import { STORE_ANCHOR } from "../../../base/platform/files/data-paths.ts";
+import { SerialTasks } from "../../../base/platform/promises.ts";
+import { fingerprintOf, signerOf } from "../../../base/trust/crypto/identity.ts";
+import type { Signer } from "../../../base/trust/crypto/signatures.ts";
+import { headSigner } from "../../../base/trust/crypto/signed-head.ts";
+import type { KeyEnvironment } from "../../../base/trust/keys/key-files.ts";
+import { logSigner } from "../../../base/trust/keys/log-signer.ts";
+import { randomSecret } from "../../../base/trust/keys/sealed-file.ts";
+import { type Anchored, ChainAnchor, readAnchor } from "../../../base/trust/logs/chain-anchor.ts";
+import { SignedCheck } from "../../../base/trust/logs/signed-check.ts";
 import { type LinkListener, PostgresConnections } from "./postgres-connections.ts";
 import { columnsOf, POSTGRES_DIALECT } from "./postgres-schema.ts";
 import {

@@ -9,7 +9,7 @@
  * number and hash, and every update, delete and truncate.
  */
 
-import { SCHEMA_NAME, type Schema } from "../../../platform/databases/postgres-migrations.ts";
+import { SCHEMA_NAME, type Schema } from "../../../base/platform/databases/postgres-migrations.ts";
 import { entryOf, type LogDialect } from "./sql-log.ts";
 
 export const POSTGRES_DIALECT: LogDialect = Object.freeze({
@@ -88,7 +88,7 @@ const FIRST = `
   CREATE INDEX held_at ON ${SCHEMA_NAME}.held (node, at_ms);
 `;
 
-/** Adds the signature of each append's last entry; see `trust/crypto/signed-head.ts`. */
+/** Adds the signature of each append's last entry; see `base/trust/crypto/signed-head.ts`. */
 const SIGNATURES = `
   ALTER TABLE ${SCHEMA_NAME}.log ADD COLUMN signature TEXT;
 `;

@@ -16,17 +16,17 @@ import {
   MINUTE_MS,
   type RecordedOperation,
   surplusOf,
-} from "../../../api/services/conflict-log.ts";
-import type { StoredAudit } from "../../../api/services/store-api.ts";
+} from "../../../base/api/services/conflict-log.ts";
+import type { StoredAudit } from "../../../base/api/services/store-api.ts";
 import type {
   EntryKind,
   InboxNote,
   LogEntry,
-} from "../../../coordination/conflicts/conflict-entry.ts";
-import { type ChainHead, extendChain } from "../../../coordination/conflicts/log-chain.ts";
-import { readValue } from "../../../coordination/conflicts/written-value.ts";
-import type { Signer } from "../../../trust/crypto/signatures.ts";
-import { signHead } from "../../../trust/crypto/signed-head.ts";
+} from "../../../base/coordination/conflicts/conflict-entry.ts";
+import { type ChainHead, extendChain } from "../../../base/coordination/conflicts/log-chain.ts";
+import { readValue } from "../../../base/coordination/conflicts/written-value.ts";
+import type { Signer } from "../../../base/trust/crypto/signatures.ts";
+import { signHead } from "../../../base/trust/crypto/signed-head.ts";
 
 /** One engine's table and column names. */
 export interface LogDialect {

@@ -1,6 +1,6 @@
 import { closeSync, existsSync, mkdirSync, openSync } from "node:fs";
 import { join } from "node:path";
-import { MeshError } from "../../../api/actor/errors.ts";
+import { MeshError } from "../../../base/api/actor/errors.ts";
 import {
   type Append,
   type ConflictFile,
@@ -9,39 +9,39 @@ import {
   heldBy,
   type LogExpectation,
   type Verification,
-} from "../../../api/services/conflict-log.ts";
+} from "../../../base/api/services/conflict-log.ts";
 import {
   ChainCheck,
   type ChainHead,
   EMPTY_CHAIN,
-} from "../../../coordination/conflicts/log-chain.ts";
-import { systemClock } from "../../../platform/clock.ts";
+} from "../../../base/coordination/conflicts/log-chain.ts";
+import { systemClock } from "../../../base/platform/clock.ts";
 import {
   cachedPrepare,
   openPrivateSqlite,
   openSqlite,
   type SqliteDatabase,
   transaction,
-} from "../../../platform/databases/sqlite.ts";
-import { syncDirectory } from "../../../platform/files/atomic-write.ts";
-import { logFiles } from "../../../platform/files/data-paths.ts";
-import { fingerprintOf } from "../../../trust/crypto/identity.ts";
-import type { Signer } from "../../../trust/crypto/signatures.ts";
-import { headSigner } from "../../../trust/crypto/signed-head.ts";
-import type { KeyEnvironment } from "../../../trust/keys/key-files.ts";
+} from "../../../base/platform/databases/sqlite.ts";
+import { syncDirectory } from "../../../base/platform/files/atomic-write.ts";
+import { logFiles } from "../../../base/platform/files/data-paths.ts";
+import { fingerprintOf } from "../../../base/trust/crypto/identity.ts";
+import type { Signer } from "../../../base/trust/crypto/signatures.ts";
+import { headSigner } from "../../../base/trust/crypto/signed-head.ts";
+import type { KeyEnvironment } from "../../../base/trust/keys/key-files.ts";
 import {
   logSigner,
   logSignerName,
   openLogSigner,
   sealForConflicts,
-} from "../../../trust/keys/log-signer.ts";
+} from "../../../base/trust/keys/log-signer.ts";
 import {
   type Anchored,
   ChainAnchor,
   readAnchor,
   readUnsignedAnchor,
-} from "../../../trust/logs/chain-anchor.ts";
-import { SignedCheck } from "../../../trust/logs/signed-check.ts";
+} from "../../../base/trust/logs/chain-anchor.ts";
+import { SignedCheck } from "../../../base/trust/logs/signed-check.ts";
 import { chainEntries, type LogDialect, type LogRow, type LogValues, SqlLog } from "./sql-log.ts";
 import { addPendingTables, hasPendingTables } from "./sqlite-pending.ts";
 

@@ -3,7 +3,7 @@
  * They are indexes: triggers derive them from the log.
  */
 
-import { type SqliteDatabase, transaction } from "../../../platform/databases/sqlite.ts";
+import { type SqliteDatabase, transaction } from "../../../base/platform/databases/sqlite.ts";
 
 /** Adds the conflicts that match a condition on `c`, unless their latest resolution has resolved them. */
 function addUnresolved(condition: string): string {

@@ -1,22 +1,25 @@
 import type { Look, Request } from "../../../actors/thread/control-requests.ts";
 import type { ThreadView } from "../../../actors/thread/memory.ts";
-import type { Priority } from "../../../api/actor/context.ts";
-import type { Log } from "../../../api/actor/ports.ts";
-import type { Receipt } from "../../../api/actor/receipt.ts";
-import type { Signal } from "../../../api/actor/signal.ts";
-import type { DelegateOptions, DelegationResult } from "../../../api/mesh/operation-api.ts";
-import type { ConflictLog } from "../../../api/services/conflict-log.ts";
-import type { Trace } from "../../../api/services/trace-api.ts";
-import { type ResolutionMethod, STRATEGIES } from "../../../coordination/conflicts/conflict.ts";
+import type { Priority } from "../../../base/api/actor/context.ts";
+import type { Log } from "../../../base/api/actor/ports.ts";
+import type { Receipt } from "../../../base/api/actor/receipt.ts";
+import type { Signal } from "../../../base/api/actor/signal.ts";
+import type { DelegateOptions, DelegationResult } from "../../../base/api/mesh/operation-api.ts";
+import type { ConflictLog } from "../../../base/api/services/conflict-log.ts";
+import type { Trace } from "../../../base/api/services/trace-api.ts";
+import {
+  type ResolutionMethod,
+  STRATEGIES,
+} from "../../../base/coordination/conflicts/conflict.ts";
 import type {
   ConflictRecord,
   Resolution,
   ResolutionStep,
-} from "../../../coordination/conflicts/conflict-entry.ts";
-import { readValue } from "../../../coordination/conflicts/written-value.ts";
-import { isRecord } from "../../../coordination/primitives/values.ts";
-import type { CapabilityTable } from "../../../coordination/registry/capability.ts";
-import { indexOfAddress } from "../../../coordination/topology/address.ts";
+} from "../../../base/coordination/conflicts/conflict-entry.ts";
+import { readValue } from "../../../base/coordination/conflicts/written-value.ts";
+import { isRecord } from "../../../base/coordination/primitives/values.ts";
+import type { CapabilityTable } from "../../../base/coordination/registry/capability.ts";
+import { indexOfAddress } from "../../../base/coordination/topology/address.ts";
 import type { Resend } from "../../../operations/orchestrator/resends.ts";
 import type { ConflictParties } from "../conflict-parties.ts";
 import { strategyBranch } from "./strategy-branch.ts";

@@ -1,9 +1,9 @@
 import {
   type BranchComparison,
   compareBranches,
-} from "../../../coordination/conflicts/branch-comparison.ts";
-import { addressOf } from "../../../coordination/topology/address.ts";
-import { agentsOfCluster, clusterOf } from "../../../coordination/topology/topology.ts";
+} from "../../../base/coordination/conflicts/branch-comparison.ts";
+import { addressOf } from "../../../base/coordination/topology/address.ts";
+import { agentsOfCluster, clusterOf } from "../../../base/coordination/topology/topology.ts";
 import { type Case, review, type Verdict } from "./conflict-resolver.ts";
 
 /** Number of agents in which both branches are run, including the reporting one. */

@@ -1,9 +1,9 @@
 import { walkCauses } from "../../../actors/inspection/causal-walk.ts";
 import { isOutside } from "../../../actors/thread/message-id.ts";
-import type { ClockReading } from "../../../coordination/clocks/clock-offset.ts";
-import type { StampedEvent } from "../../../coordination/conflicts/conflict.ts";
-import { orderEvents } from "../../../coordination/conflicts/event-order.ts";
-import { addressOf, indexOfAddress } from "../../../coordination/topology/address.ts";
+import type { ClockReading } from "../../../base/coordination/clocks/clock-offset.ts";
+import type { StampedEvent } from "../../../base/coordination/conflicts/conflict.ts";
+import { orderEvents } from "../../../base/coordination/conflicts/event-order.ts";
+import { addressOf, indexOfAddress } from "../../../base/coordination/topology/address.ts";
 import type { Case, Verdict } from "./conflict-resolver.ts";
 
 /** Timeout for a worker to report an agent's clock offset, ms. */

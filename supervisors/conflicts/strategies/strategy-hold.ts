@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { writeValue } from "../../../coordination/conflicts/written-value.ts";
+import { writeValue } from "../../../base/coordination/conflicts/written-value.ts";
 import { type Case, review, type Verdict } from "./conflict-resolver.ts";
 
 /** The id that the runtime gives an operation whose payload is unreadable. */

@@ -1,8 +1,11 @@
 import { walkCauses } from "../../../actors/inspection/causal-walk.ts";
-import type { ConflictRecord } from "../../../coordination/conflicts/conflict-entry.ts";
-import { type Provenance, preferStronger } from "../../../coordination/conflicts/provenance.ts";
-import { writeValue } from "../../../coordination/conflicts/written-value.ts";
-import { addressOf, indexOfAddress } from "../../../coordination/topology/address.ts";
+import type { ConflictRecord } from "../../../base/coordination/conflicts/conflict-entry.ts";
+import {
+  type Provenance,
+  preferStronger,
+} from "../../../base/coordination/conflicts/provenance.ts";
+import { writeValue } from "../../../base/coordination/conflicts/written-value.ts";
+import { addressOf, indexOfAddress } from "../../../base/coordination/topology/address.ts";
 import { type Case, review, type Verdict } from "./conflict-resolver.ts";
 
 /** Time window (ms) and count limit of the conflicts searched for other agents that hold one of the values. */
@@ -24,7 +27,7 @@ interface Way {
 
 /**
  * PROVENANCE_TRACE: follows the causation ids of both values to their origins, and prefers the better-supported one by
- * the rule in `coordination/conflicts/provenance.ts`. Sends the `value-superseded` signal to the other value's origin and to its
+ * the rule in `base/coordination/conflicts/provenance.ts`. Sends the `value-superseded` signal to the other value's origin and to its
  * holder in this conflict. Agents may safely ignore the signal.
  */
 export async function strategyProvenance(at: Case): Promise<Verdict> {

@@ -1,5 +1,5 @@
-import { isRecord } from "../../../coordination/primitives/values.ts";
-import { bitsOf, hasCapability } from "../../../coordination/registry/capability.ts";
+import { isRecord } from "../../../base/coordination/primitives/values.ts";
+import { bitsOf, hasCapability } from "../../../base/coordination/registry/capability.ts";
 import { type Case, review, type Verdict } from "./conflict-resolver.ts";
 
 /** Timeout for a worker to remove a capability from its agent, ms. */

@@ -1,7 +1,7 @@
 // Runs a program on three nodes with journals, whose shared store behaves as PostgreSQL does.
 
 import { resolve } from "../../../actors/cell/resolve.ts";
-import { sectorOf } from "../../../coordination/topology/topology.ts";
+import { sectorOf } from "../../../base/coordination/topology/topology.ts";
 import { readOptions } from "../../../runtime/config/options.ts";
 import { localServices } from "../../../runtime/main/local-services.ts";
 import { JournalDisk } from "../../../testing/simulator/journal-disk.ts";

@@ -1,6 +1,6 @@
 // What a program needs of the mesh that it runs on, and what one node and several nodes have in common.
-import type { Behavior } from "../../../api/actor/behavior.ts";
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import type { Behavior } from "../../../base/api/actor/behavior.ts";
+import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
 import { readOptions } from "../../../runtime/config/options.ts";
 import { behaviorOf } from "../../../runtime/modules/behavior-modules.ts";
 import { readTestOptions, type TestSettings } from "../../../testing/options.ts";

@@ -1,6 +1,6 @@
 // Listeners of `ctx.emit` that fail, refuse, hang and come late. They note each call in the history.
-import { refuse } from "../../../api/actor/refusal.ts";
-import type { Scheduler } from "../../../platform/scheduler.ts";
+import { refuse } from "../../../base/api/actor/refusal.ts";
+import type { Scheduler } from "../../../base/platform/scheduler.ts";
 import { SeededRandom } from "../../../testing/simulator/random.ts";
 import type { History } from "./history.ts";
 

@@ -1,5 +1,5 @@
 // Guarantee 14: nothing that was meant for a member reaches a later one.
-import { NO_MEMBER_REF } from "../../../../coordination/topology/member-record.ts";
+import { NO_MEMBER_REF } from "../../../../base/coordination/topology/member-record.ts";
 import type { Invariant } from "../../fixed-programs/invariants/invariant.ts";
 import type { MemberHistory, Send } from "../history.ts";
 import { labelOf } from "../story.ts";

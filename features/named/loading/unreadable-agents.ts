@@ -1,0 +1,31 @@
+import type { UnreadableStates } from "../../../base/api/named/named-agents.ts";
+import type { KindEntry } from "../catalog.ts";
+
+/** Maximum agents that a worker remembers for each kind. */
+const MAX_AGENTS = 100;
+
+/** The agents whose stored state a worker's code has failed to read, so that `health` and `status` can report them. */
+export class UnreadableAgents {
+  /** By the code of a kind, which a reload replaces: the error of each agent. */
+  readonly #errors = new WeakMap<KindEntry, Map<string, string>>();
+
+  add(kind: KindEntry, name: string, error: string): void {
+    const errors = this.#errors.get(kind) ?? new Map<string, string>();
+    this.#errors.set(kind, errors);
+    if (errors.size < MAX_AGENTS) errors.set(name, error);
+  }
+
+  /** The agent has been loaded after all. */
+  delete(kind: KindEntry, name: string): void {
+    this.#errors.get(kind)?.delete(name);
+  }
+
+  /** Undefined if the kind has none. Forgets the agents that have moved to another node. */
+  report(kind: KindEntry, isHere: (name: string) => boolean): UnreadableStates | undefined {
+    const errors = this.#errors.get(kind);
+    if (errors === undefined) return undefined;
+    for (const name of errors.keys()) if (!isHere(name)) errors.delete(name);
+    const [error] = errors.values();
+    return error === undefined ? undefined : { agents: [...errors.keys()], error };
+  }
+}

@@ -1,0 +1,140 @@
+/** A call of a named agent's action that is no child: its caller was an ordinary action, or has not awaited it. */
+import type { KeptAskOptions } from "../../../../actors/messaging/ask-sender.ts";
+import { DEFAULT_PRIORITY } from "../../../../actors/sending/fast-sender.ts";
+import type { AskOptions } from "../../../../base/api/actor/context.ts";
+import { MeshError, UndeliverableError } from "../../../../base/api/actor/errors.ts";
+import type { Answer } from "../../../../base/api/actor/result.ts";
+import {
+  actionOf,
+  agentOf,
+  argumentsOf,
+  type Call,
+  resultOf,
+} from "../../../../base/api/named/call.ts";
+import { callOf, fieldsOf, headerOf, withoutHeader } from "../../calls/call-header.ts";
+import { CALL_TIMEOUT_MS } from "../../calls/calls.ts";
+import { fetchedAnswer, largeReplyOf } from "../../calls/large-results.ts";
+import type { Wait } from "../operation.ts";
+import { OpenCall } from "../ordinary/open-call.ts";
+import type { Run, RunParts } from "../run.ts";
+import type { Entry } from "../stored/records.ts";
+import { outlastTrouble } from "./trouble-retries.ts";
+
+/**
+ * Sends the call so that it takes effect once, also if its action runs again. Resolves with the agent's reply, also if
+ * the call has finished before it could be stopped. Rejects with the agent's error, as `ctx.ask` does, or with
+ * MESH_CALL_UNCERTAIN.
+ */
+export async function ordinaryCall(
+  parts: RunParts,
+  run: Run,
+  wait: Wait,
+  target: number,
+  call: Call,
+  { signal, timeoutMs = CALL_TIMEOUT_MS, priority = DEFAULT_PRIORITY }: AskOptions,
+): Promise<unknown> {
+  const { transaction, custodyLog, ordinaryCalls } = run;
+  const { cell } = transaction;
+  const entry = wait.entry as Entry;
+  const wasSent = custodyLog?.hasSent(entry) === true;
+  const isRepeat = wasSent || (run.writesRows && run.stored?.entries.includes(entry) === true);
+  if (!isRepeat) signal?.throwIfAborted();
+  const open = new OpenCall(Number(isRepeat));
+  const stop = (): void => open.stop();
+  const isKeyed = !wasSent && run.writesRows;
+  const kept: KeptAskOptions = {
+    onOpen: isKeyed ? undefined : (id) => custodyLog?.noteAsk(entry, id),
+    onSent: (recall) => open.onSent(recall),
+    timeoutMs,
+    priority,
+  };
+  signal?.addEventListener("abort", stop, { once: true });
+  transaction.waits.open++;
+  ordinaryCalls.add(open);
+  try {
+    let reply: unknown;
+    if (isKeyed) reply = keyedCall(parts, run, wait, target, call, kept);
+    else {
+      const answer = await (wasSent
+        ? custodyLog.answerTo(entry, cell, timeoutMs)
+        : parts.largeArguments.ask(cell, target, call, kept));
+      reply = replyIn(parts, wait, target, call, answer);
+      if (reply instanceof Promise) reply = reply.catch((error) => failIfLost(run, entry, error));
+    }
+    if (reply instanceof Promise) reply = await reply;
+    if (!open.isStopped || Object(reply).wasCancelled !== true) return reply;
+    // As for a child: an action that has caught the cancellation has undone its work, whatever it returns.
+    entry.isUnchanged = true;
+    throw signal?.reason;
+  } catch (error) {
+    if (!open.isStopped) throw error;
+    entry.isUnchanged ||= error instanceof UndeliverableError;
+    if (!entry.isUnchanged) throw error;
+    if (!open.isInterrupted) throw signal?.reason;
+    return new Promise(() => {});
+  } finally {
+    signal?.removeEventListener("abort", stop);
+    ordinaryCalls.delete(open);
+    transaction.endWait();
+    if (open.isInterrupted) run.continueSoon();
+  }
+}
+
+/** A `catch` would take a call whose large result is lost for one that has failed, and undo what came before it. */
+function failIfLost(run: Run, { name, isUnchanged }: Entry, error: unknown): never {
+  if (isUnchanged !== undefined || Object(error).code !== "MESH_CALL_UNCERTAIN") throw error;
+  const problem = `cannot continue: its call ${JSON.stringify(name)} has run, but a worker was replaced before its large result arrived. Pass an idempotencyKey to make such a call continue`;
+  throw run.refuse("MESH_CALL_UNCERTAIN", problem);
+}
+
+function keyedCall(
+  parts: RunParts,
+  run: Run,
+  wait: Wait,
+  target: number,
+  call: Call,
+  options: AskOptions,
+): Promise<unknown> {
+  const keyed = withKey(run, wait.entry as Entry, call);
+  const ask = async (): Promise<unknown> => {
+    const answer = await parts.largeArguments.ask(run.transaction.cell, target, keyed, options);
+    return replyIn(parts, wait, target, call, answer);
+  };
+  return outlastTrouble(run, wait, ask, true);
+}
+
+/** The call with the key that each attempt gives it. Throws MESH_CALL_UNCERTAIN if an earlier copy had none. */
+function withKey(run: Run, entry: Entry, call: Call): Call {
+  const header = fieldsOf(headerOf(call));
+  const plain = withoutHeader(call);
+  const [agent, action] = [agentOf(plain), actionOf(plain) as string];
+  if (header.idempotencyKey !== undefined) return call;
+  if (entry.id === undefined) {
+    const text = `${agent} may have run ${action} for an earlier attempt of this run, but has no record of that call; check the state of ${agent} before you repeat the call`;
+    throw new MeshError("MESH_CALL_UNCERTAIN", text);
+  }
+  const idempotencyKey = run.children.keyOf(entry);
+  const keyed = { ...header, idempotencyKey, isRunCall: true, isOrdinaryCall: !run.isRun };
+  return callOf(agent, keyed, action, argumentsOf(plain));
+}
+
+/** The reply in the answer to `call`, of which the wait's entry notes whether it has changed nothing. Throws its error. */
+export function replyIn(
+  parts: RunParts,
+  wait: Wait,
+  target: number,
+  call: Call,
+  answer: Answer,
+): unknown {
+  const large = largeReplyOf(answer);
+  if (large !== undefined) {
+    wait.isFetched = true;
+    return fetchedAnswer(parts, target, large).then((it) => replyIn(parts, wait, target, call, it));
+  }
+  const reply = answer.state === 1 ? answer.value : null;
+  if (typeof reply !== "object") return reply;
+  const { error, isUnchanged } = Object(reply);
+  if (wait.entry !== undefined) wait.entry.isUnchanged = error !== undefined || isUnchanged;
+  resultOf(answer, withoutHeader(call));
+  return reply;
+}

@@ -1,0 +1,86 @@
+import { MeshError } from "../../../base/api/actor/errors.ts";
+import type { Transaction } from "../transaction.ts";
+import type { Entry, RunRecord } from "./stored/records.ts";
+import type { RunLog } from "./stored/run-log.ts";
+
+/** What a cancellation needs of its run. */
+interface CancelledRun {
+  readonly transaction: Transaction;
+  readonly history: {
+    readonly entries: readonly Entry[];
+    interrupt(error: MeshError, isFinal: boolean): void;
+  };
+  readonly log: RunLog | undefined;
+  openLog(): RunLog;
+  amend(fields: Partial<RunRecord>): void;
+  flushSoon(): Promise<void>;
+}
+
+/** Cancels a run, and stores that, so that a replay gets each cancellation at the same place. */
+export class RunCancellation {
+  readonly #run: CancelledRun;
+  /** Whether the run has been cancelled. The action may not know yet. */
+  isCancelled = false;
+
+  constructor(run: CancelledRun) {
+    this.#run = run;
+  }
+
+  /** Whether the action has been given MESH_CANCELLED. */
+  get isDelivered(): boolean {
+    return this.isCancelled && this.#deliveredCancellations > 0;
+  }
+
+  get #deliveredCancellations(): number {
+    const isMark = ({ type, seen }: Entry): boolean => type === "cancel" && seen !== undefined;
+    return this.#run.history.entries.filter(isMark).length;
+  }
+
+  /** Interrupts a resumed run whose earlier attempt did not get its last cancellation. */
+  redeliver(record: RunRecord): void {
+    if (this.isCancelled && this.#deliveredCancellations < (record.cancellations ?? 1))
+      this.#run.history.interrupt(this.#cancelled(), true);
+  }
+
+  /**
+   * Cancels the run: rejects what the action waits for with MESH_CANCELLED, at most once. `verdict` is the record of
+   * the interrupting call, if any, and commits together with the cancellation.
+   */
+  cancel(verdict?: RunRecord): void {
+    if (this.#run.transaction.isOver || (this.isCancelled && verdict === undefined)) return;
+    const log = this.#run.openLog();
+    if (verdict !== undefined) log.addRecord(verdict);
+    if (!this.isCancelled) {
+      this.isCancelled = true;
+      this.#run.amend({ isCancelled: true, cancelledBy: verdict?.action });
+      this.#run.history.interrupt(this.#cancelled(), true);
+    }
+    void this.#run.flushSoon();
+  }
+
+  /**
+   * Cancels the run for an operator. With a `cancelNumber`, it interrupts a run that has caught its earlier
+   * cancellations, once for each number.
+   */
+  cancelByCommand(cancelNumber: number | undefined): void {
+    this.cancel();
+    if (cancelNumber === undefined || this.#run.transaction.isOver) return;
+    if (cancelNumber <= (this.#run.openLog().record.cancelNumber ?? 0)) return;
+    const cancellations = this.#deliveredCancellations + 1;
+    this.#run.amend({ cancelNumber, cancellations, cancelledBy: undefined });
+    this.#run.history.interrupt(this.#cancelled(), true);
+    void this.#run.flushSoon();
+  }
+
+  /** Notes that the action gets a cancellation or its deadline. Returns the action that has cancelled it, if any. */
+  onInterrupted(isCancellation: boolean): string {
+    if (isCancellation) return this.#run.log?.record.cancelledBy ?? "";
+    this.#run.amend({ isPastDeadline: true });
+    return "";
+  }
+
+  #cancelled(): MeshError {
+    const { action, activation } = this.#run.transaction;
+    return new MeshError("MESH_CANCELLED", `${action} of ${activation.name} was cancelled`);
+  }
+}

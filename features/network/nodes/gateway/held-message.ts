@@ -1,0 +1,55 @@
+import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../../../mailbox/frame.ts";
+import type { DurableName } from "./inbound-durable.ts";
+
+/** A message for a remote agent. It stays in main's custody until that node reports it finished. */
+export interface Held {
+  id: number;
+  slot: number;
+  sector: number;
+  /** The destination node, if known. */
+  node: string | undefined;
+  /** The node in whose send queue the message waits. It may be queued twice if its sector moved away and back. */
+  unsentTo: string | undefined;
+  /** The registry row whose queue depth includes this message ({@link RemoteRows.rowOf}), while `counted` is true. */
+  row: number;
+  counted: boolean;
+  /** The origin and sequence number that identify a durable message in every journal; null for other messages. */
+  name: DurableName | null;
+  /** The message is durable and was delivered to its agent here, so another node may have released its own copy. */
+  isTaken: boolean;
+  /** The message may not be sent until the journal has been replicated: see {@link AwaitingJournal}. */
+  isUnwritten: boolean;
+  /**
+   * The message is a call of a named agent, or a task for a service, that `node` may have run. Sending it again could
+   * run it twice.
+   */
+  isSentCall: boolean;
+  /** The tier that `node` knows for that call: see `remote-tiers.ts`. */
+  sentTier: number;
+  /** `node` has returned the message undelivered, and the message waits to be sent again. */
+  isReturned: boolean;
+}
+
+/** Whether a frame of this type is a tell that no journal has, so that it ends with the last node that holds it. */
+export function isTransientTell(type: number): boolean {
+  return frameKind(type) === FrameKind.TELL && (frameFlags(type) & FrameFlag.DURABLE) === 0;
+}
+
+/** An entry to fill in. */
+export function nothingHeld(): Held {
+  return {
+    id: 0,
+    slot: 0,
+    sector: 0,
+    node: undefined,
+    unsentTo: undefined,
+    row: 0,
+    counted: false,
+    name: null,
+    isTaken: false,
+    isUnwritten: false,
+    isSentCall: false,
+    sentTier: 0,
+    isReturned: false,
+  };
+}
