@@ -7,7 +7,10 @@
 const IDLE_CORES = 0.25;
 /** Running time that is assumed to have needed no wait, ms. The waits of a nearly idle thread say little. */
 const PRIOR_RUN_MS = 100;
-/** The highest {@link contentionBetween}. On a machine that is still busier, no choice of T is reliable. */
+/**
+ * The highest {@link contentionBetween}, at which the work is planned to take eight times as long. On a machine that is still
+ * busier, no choice of T is reliable.
+ */
 const MAX_CONTENTION = 7;
 
 /** What an operator can do when other processes delay the workers. `nice` counts only within a cgroup or an autogroup. */

@@ -5,9 +5,12 @@
 
 /** The work is planned to take at least this many times as long as it was measured to. */
 export const WORK_MARGIN = 1.35;
-/** An agent that holds loses nothing by an early message, so its send gets this many times its work, if T leaves that time. */
+/**
+ * The wider margin for agents that hold, which means that they wait for T once they are READY. An early message does them no
+ * harm, so each send is planned to take this many times its measured work, if T leaves that time.
+ */
 export const HOLD_MARGIN = 4;
-/** A chosen T leaves time for {@link HOLD_MARGIN} as far as it stays this close to the call, ms. */
+/** {@link HOLD_MARGIN} moves a chosen T to at most this long after the call, ms. {@link WORK_MARGIN} has no such limit. */
 const MAX_SPARE_WAIT_MS = 500;
 
 /** The time that a chosen T allows for `workMs` of work before agents hold, if they need `leadMs` besides, ms. */
