@@ -342,7 +342,7 @@ export class Repl {
         codeOf(error) === "MESH_UNKNOWN_ACTOR" ||
         (codeOf(error) === "CONSOLE_USAGE" && TAKE_TREE_NAMES.includes(command.name)) ||
         (codeOf(error) === "MESH_UNKNOWN_KIND" && !namesAction(this.#frontEnd.commands, line));
-      if (!isUnknown || form !== "page" || !this.#dialogue.saysElse(line)) throw error;
+      if (!isUnknown || form !== "page" || !this.#dialogue.forms.saysElse(line)) throw error;
       return this.#dialogue.take(line);
     }
   }
@@ -360,11 +360,11 @@ export class Repl {
     const { commands, json } = this.#frontEnd;
     try {
       const typed = readTyped(commands, line);
-      return !json && this.#dialogue.saysMore(typed, line) ? undefined : typed;
+      return !json && this.#dialogue.forms.saysMore(typed, line) ? undefined : typed;
     } catch (error) {
       // JSON mode accepts only commands.
-      if (!(error instanceof UsageError) || json || this.#dialogue.isQuery(line)) throw error;
-      const understood = this.#dialogue.understands(line);
+      if (!(error instanceof UsageError) || json || this.#dialogue.forms.isQuery(line)) throw error;
+      const understood = this.#dialogue.forms.understands(line);
       const isCommand = commands.some(({ name }) => name === line.split(/\s/)[0]);
       // A bare CLI-only command such as `bench` is not a sentence about the last target.
       if (commands.some((known) => known.name === line && !isForRepl(known))) throw error;

@@ -246,6 +246,8 @@ export function topicOf(sentence: string): string | undefined {
   return [...shares].find(([, share]) => share >= NAMED)?.[0];
 }
 
+const LOCATING = /^(?:in|of|at|on|from|within|inside)$/;
+
 /** Splits a change that names several places into one command per place; empty if the sentence is not such a change. */
 export function understandEach(
   sentence: string,
@@ -258,6 +260,12 @@ export function understandEach(
   if (places.length < 2) return [];
   const isJoint = ({ word, from }: Token): boolean =>
     /^(?:and|,)$/.test(word) && from >= places[0].from && from <= places[places.length - 1].from;
+  // In "the sensors in site-2", the second place narrows the first.
+  const isNarrowed = places.slice(1).some((place, at) => {
+    const between = tokens.slice(tokens.indexOf(places[at]) + 1, tokens.indexOf(place));
+    return !between.some(isJoint) && between.some(({ word }) => LOCATING.test(word));
+  });
+  if (isNarrowed) return [];
   const each = places.map((place) => {
     const others = tokens.filter(
       (token) => token === place || !(places.includes(token) || isJoint(token)),

@@ -104,6 +104,9 @@ export const meter = defineKind({ state: () => ({ n: 0 }), actions: { read(ctx) 
   for (const line of [
     "inspect SN005001",
     "inspect zanzibar",
+    "inspect MARK",
+    "inspect mark",
+    "freeze mark",
     "restart SN005001",
     "freeze SN7",
     "show me the state of SN005001",

@@ -231,7 +231,13 @@ test("the prompt gives no all-clear for a condition that it has not read", async
     const { stdout, stderr } = await commandLine(dataDir, "attach", { input: `${line}\n` });
     return stdout + stderr;
   };
-  for (const line of ["Which sensors are silent?", "list the silent sensors"])
+  for (const line of [
+    "Which sensors are silent?",
+    "list the silent sensors",
+    "any silent sensors?",
+    "what sensors have gone silent?",
+    "show me all sensors that are silent please",
+  ])
     expect(await typed(line), line).toMatch(/find sensor 'status=silent'\n.*\nsite\/sensor-b /);
   for (const condition of [
     "celsius>limit",
@@ -247,12 +253,15 @@ test("the prompt gives no all-clear for a condition that it has not read", async
     "silent sensors",
     "all sensors that are silent",
     "the down sensors",
+    "the sensors, the silent ones",
   ])
     expect(await typed(`restart ${some}`), some).not.toContain("Shall I");
   for (const line of [
     "restart all the sensors",
     "please restart sensors",
     "route around the sensors",
+    "take the sensors out of rotation",
+    "tell all sensors that it rains",
   ])
     expect(await typed(line), line).toContain("Shall I");
   for (const rest of ["are not silent", "have celsius above 8", "in oslo are silent"])
@@ -275,11 +284,35 @@ test("a change in plain words covers no more than the sensors that were meant", 
     });
     return stdout + stderr;
   };
-  for (const line of ["restart silent sensors in depot-2", "please restart the sensors in depot-2"])
-    expect(await typed(line), line).not.toMatch(/^ +restart sensor$/m);
+  for (const line of [
+    "restart silent sensors in depot-2",
+    "please restart the sensors in depot-2",
+    "restart the silent agents in depot-2",
+    "restart the agents in depot-2 that are down",
+    "please freeze them",
+    "send them a sync cascade",
+  ])
+    expect(await typed(line), line).not.toContain("Shall I");
+  await mesh.ask("depot-1/sensor-2", { set: { status: "late" } });
+  await mesh.ask("depot-2/sensor-1", { set: { status: "late" } });
+  expect(
+    (await typed("find sensor status=late", "please freeze them")).match(/^ {2}freeze\b.*$/gm),
+  ).toEqual(["  freeze depot-1/sensor-2", "  freeze depot-2/sensor-1"]);
   for (const verb of ["freeze", "restart"]) {
     const said = await typed("which sensors are silent?", `please ${verb} them`);
     expect(said.match(new RegExp(`^ {2}${verb}\\b.*$`, "gm"))).toEqual([`  ${verb} site/sensor-b`]);
   }
   expect(await typed("ask sensor-b hello")).toContain("READY");
+});
+
+test("a change to the agents of a long listing is not offered for its first few", async () => {
+  const { dataDir } = await site({ tree: { site: { agents: { sensor: { max: 3 }, hub: 11 } } } });
+  const typed = async (listing) =>
+    (await commandLine(dataDir, "attach", { input: `${listing}\nplease restart them\n` })).stdout;
+  const all = await typed("find hub");
+  expect(all).toContain("more than 10 agents");
+  expect(all).not.toContain("Shall I");
+  expect((await typed("find hub --limit 10")).match(/^ {2}restart site\/hub-/gm)).toHaveLength(
+    10,
+  );
 });
