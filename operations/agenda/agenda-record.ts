@@ -12,7 +12,7 @@ import { emptyRecord, storedRecordIn } from "../orchestrator/operation-record.ts
 import type { Asked } from "../orchestrator/operation-request.ts";
 import type { PlainResult } from "../orchestrator/plain-result.ts";
 
-/** How long after its T an event of a plan is remembered, ms. */
+/** How long after its T an operation of a plan is remembered, ms. */
 export const REMEMBERED_MS = 86_400_000;
 
 /** A call of `mesh.all`, as its caller spelled it. Its arguments are the record's payload. */
@@ -136,7 +136,7 @@ export function isMark(item: AgendaItem): item is ScheduleMark {
   return "afterMs" in item;
 }
 
-/** What tells the events of a plan apart, which may use one id for every day. */
+/** What tells the operations of a plan apart, which may use one id for every day. */
 export function eventKeyOf({ id, dateMs = 0 }: OperationRequestFacts): string {
   return `${id} ${Math.round(dateMs)}`;
 }

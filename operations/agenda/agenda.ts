@@ -40,7 +40,7 @@ import { NEAR_MS, RecordRunner } from "./record-runner.ts";
 import { RecordSender } from "./record-sender.ts";
 import { Schedules } from "./schedules.ts";
 import { SelectionSurveys } from "./selection-survey.ts";
-import { checkNewEvent, recordOfCall, type TimedCall } from "./timed-call.ts";
+import { checkNewOperation, recordOfCall, type TimedCall } from "./timed-call.ts";
 import { type Waiting, WaitingLine } from "./waiting-line.ts";
 
 /** An operation begins this long before its agents need it, ms. On several nodes, that outlasts the loss of the orchestrator's node. */
@@ -205,10 +205,10 @@ export class Agenda {
     return request.dateMs - this.#nowMs <= NEAR_MS;
   }
 
-  /** Throws unless a record's call may begin a new operation on this node: see `checkNewEvent`. */
+  /** Throws unless a record's call may begin a new operation on this node: see `checkNewOperation`. */
   checkNew(record: AgendaRecord): void {
     if (this.nodes !== undefined && !this.isLeading) throw RESIGNED;
-    checkNewEvent(record, this.store.recordOf(record.request), this.#nowMs);
+    checkNewOperation(record, this.store.recordOf(record.request), this.#nowMs);
   }
 
   /** Stores the record of an admitted call, and runs it in its turn. Throws what its selection or its size would make it throw. */

@@ -191,7 +191,7 @@ export class RecordKeeping implements OperationObserver {
     };
     const isNeeded =
       record.isRemembered || record.schedule !== undefined || ended.missing !== undefined;
-    // A signal may be that of the program's shutdown, so only `cancel` keeps a plan from issuing the event again.
+    // A signal may be that of the program's shutdown, so only `cancel` keeps a plan from issuing the operation again.
     const isFree = aborted && !hasActs && !entry.isWithdrawn && record.schedule === undefined;
     if (!isNeeded || isFree) store.remove(record);
     else store.put({ ...ended, phase: entry.isWithdrawn ? "cancelled" : "begun" });

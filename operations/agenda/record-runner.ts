@@ -191,7 +191,7 @@ export class RecordRunner {
     sendMissed();
     return {
       messageId: record.messageId,
-      // One busy worker would otherwise cost an event that has no caller who could repeat it.
+      // One busy worker would otherwise cost an operation that has no caller who could repeat it.
       hasGate: !hasWaited && !entry.isResumed && !catchesUp && leadMs > 0 && leadMs <= NEAR_MS,
       // Acts do not wait for the disk, so the previous process may have run some that it has not stored.
       mayRepeat: entry.isResumed && leadMs <= (record.operation.aheadMs ?? 0),

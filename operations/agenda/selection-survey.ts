@@ -17,7 +17,7 @@ export interface Survey {
   readonly noticeMs: number;
 }
 
-/** Looks at the selections of records. A plan's events mostly have the same one, so a survey is kept until {@link forget}. */
+/** Looks at the selections of records. A plan's operations mostly have the same one, so a survey is kept until {@link forget}. */
 export class SelectionSurveys {
   readonly #ports: ActsAheadPorts & { readonly forecasts: Forecasts };
   readonly #surveys = new Map<string, Survey>();

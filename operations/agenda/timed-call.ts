@@ -1,4 +1,4 @@
-/** Decides whether a call becomes a record, and whether its event is a new one. */
+/** Decides whether a call becomes a record, and whether its operation is a new one. */
 
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { InvalidOptionError, MeshError } from "../../base/api/actor/errors.ts";
@@ -110,10 +110,10 @@ export function newMessageId(thread: RecordPorts["thread"]): string {
 }
 
 /**
- * Throws unless a call may begin a new operation at `nowMs`, ms since the epoch: MESH_CANCELLED or MESH_NOBODY_IN_TIME if its event
+ * Throws unless a call may begin a new operation at `nowMs`, ms since the epoch: MESH_CANCELLED or MESH_NOBODY_IN_TIME if its operation
  * is over, and MESH_OPERATION_EXISTS if agents still catch up on another one. `known` is the stored record with its id and date.
  */
-export function checkNewEvent(
+export function checkNewOperation(
   record: AgendaRecord,
   known: AgendaRecord | undefined,
   nowMs: number,
@@ -122,13 +122,13 @@ export function checkNewEvent(
   const asked = askedOf(record);
   if (known?.missing !== undefined) checkJoin(id, askedOf(known), dateMs, asked);
   if (known !== undefined && differenceOf(askedOf(known), dateMs, asked) === undefined) {
-    const event = `the operation ${id} at ${new Date(dateMs).toISOString()}`;
+    const operation = `the operation ${id} at ${new Date(dateMs).toISOString()}`;
     throw known.phase === "cancelled"
       ? new MeshError(
           "MESH_CANCELLED",
-          `id: ${event} was cancelled; to issue it again, choose another id`,
+          `id: ${operation} was cancelled; to issue it again, choose another id`,
         )
-      : new MeshError("MESH_NOBODY_IN_TIME", `id: ${event} has run already`);
+      : new MeshError("MESH_NOBODY_IN_TIME", `id: ${operation} has run already`);
   }
   const mayBePast = record.options.catchUp === true && windowEndOf(record) > nowMs;
   if (!mayBePast && !record.isDelay) checkDateIsAhead(asked, nowMs);

@@ -127,14 +127,14 @@ export function checkJoin(
 
 /**
  * Throws MESH_NOBODY_IN_TIME if the date of a new operation with an id has passed. A plan that is issued at every start has
- * such events, and they must not show up in the history as failures. `nowMs` is ms since the epoch.
+ * such operations, and they must not show up in the history as failures. `nowMs` is ms since the epoch.
  */
 export function checkDateIsAhead({ request }: Asked, nowMs: number): void {
   const { id, dateMs = Number.POSITIVE_INFINITY } = request ?? {};
   if (id === undefined || dateMs > nowMs) return;
   throw new MeshError(
     "MESH_NOBODY_IN_TIME",
-    `at: ${new Date(dateMs).toISOString()} has passed, and no operation ${id} waits or runs; it may have run already, so issue only events that lie ahead`,
+    `at: ${new Date(dateMs).toISOString()} has passed, and no operation ${id} waits or runs; it may have run already, so issue only operations whose T is still to come`,
   );
 }
 

@@ -54,6 +54,7 @@ export interface RoleQueries<Roles> {
    * with InvalidOptionError for a field that no agent has.
    *
    * @example
+   * const mesh = await createMesh({ agent: "./agents.js", tree: { site: { agents: { sensor: 100 } } } });
    * for await (const { address } of mesh.find("sensor", { status: "silent" })) console.log(address);
    */
   find<Role extends [keyof Roles] extends [never] ? string : keyof Roles & string>(
