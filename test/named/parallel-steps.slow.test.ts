@@ -90,7 +90,7 @@ test("busy steps do not compare a large state at each await, and a tool beside t
   expect([await job.result(), log.sort().join()]).toEqual([["x"], "a,b"]);
 });
 
-test("a step that is awaited alone compares a large state twice", async () => {
+test("a step that reads a long stream does not compare a large state at each chunk", async () => {
   let encodings = 0;
   const work = async (ctx, step) => {
     const text = "x".repeat(200_000);
@@ -98,14 +98,17 @@ test("a step that is awaited alone compares a large state twice", async () => {
       enumerable: true,
       get: () => ++encodings && text,
     });
-    await step("fetch", () => turnOfEventLoop().then(turnOfEventLoop));
+    await step("fetch", async () => {
+      for (let chunk = 0; chunk < 500; chunk++) await turnOfEventLoop();
+    });
     const inStep = encodings;
     // The codec may read a field several times.
     new StateCodec().encode(ctx.state, "state");
     return inStep / (encodings - inStep);
   };
-  const { job } = await start(work, { definition, realWaitMs: 1000 });
-  expect(await job.work()).toBe(2);
+  const { job } = await start(work, { definition, realWaitMs: 60_000 });
+  // Two for each of the 21 chunks that fit into the limit of 4 MiB, and those at the step's ends.
+  expect(await job.work()).toBeLessThanOrEqual(2 * 21 + 3);
 });
 
 test("a large fan-out starts in slices", async () => {
