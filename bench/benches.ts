@@ -17,6 +17,7 @@ import { hang } from "./faults/hang.ts";
 import { restart } from "./faults/restart.ts";
 import { workerKill } from "./faults/worker-kill.ts";
 import type { Bench } from "./harness/harness.ts";
+import { headline } from "./headline.ts";
 import { JOURNAL } from "./journal/index.ts";
 import { transfers } from "./load/transfers.ts";
 import { members } from "./members/index.ts";
@@ -43,6 +44,7 @@ import { WORKLOADS } from "./workloads/index.ts";
 
 /** All benchmarks, in the order in which they run. */
 export const BENCHES: readonly Bench[] = [
+  headline,
   ...STORED_ACTORS,
   ...WORKLOADS,
   ...NAMED,

@@ -3,7 +3,14 @@ import { parseArgs } from "node:util";
 import { BENCHES } from "./benches.ts";
 import { endWithParent } from "./harness/containment.ts";
 import { type Bench, type Figure, parameter, parametersOf, runBench } from "./harness/harness.ts";
-import { JSON_LINES, markdownTable, type Report, textTable } from "./harness/report.ts";
+import {
+  comparisonTable,
+  JSON_LINES,
+  markdownTable,
+  type Report,
+  textTable,
+} from "./harness/report.ts";
+import { headline } from "./headline.ts";
 import { realServer } from "./models/real-server.ts";
 import { OVERVIEW } from "./overview.ts";
 import { SOAK_LOAD_MS } from "./soak/load.ts";
@@ -31,7 +38,7 @@ calls and a cascade. Ctrl-C keeps the rows that are finished.
   --model M   the name of its model (default: local)
   --minutes N the duration of soak.load (default: 2)
   --json      one line of JSON a metric on stdout
-  --markdown  the table as Markdown
+  --markdown  the table as Markdown; for headline alone, the table of the README
 
 `;
 const USAGE_ERROR = 2;
@@ -74,7 +81,9 @@ async function main(args: readonly string[]): Promise<number> {
 
 function reportFor({ json, markdown, benches }: Options): Report {
   if (json) return JSON_LINES;
-  return markdown ? markdownTable(benches) : textTable(benches);
+  if (!markdown) return textTable(benches);
+  const isHeadline = benches.length === 1 && benches[0].name === headline.name;
+  return isHeadline ? comparisonTable(benches[0]) : markdownTable(benches);
 }
 
 interface Options {

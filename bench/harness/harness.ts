@@ -19,6 +19,8 @@ export interface Metric {
   readonly better: "more" | "less";
   /** The target on a machine with two cores. */
   readonly goal?: number;
+  /** Its row's heading in a comparison table. Default: its name. */
+  readonly label?: string;
 }
 
 export interface Bench {

@@ -47,12 +47,37 @@ export function textTable(benches: readonly Bench[]): Report {
 
 /** The same rows as a Markdown table. */
 export function markdownTable(benches: readonly Bench[]): Report {
-  const line = (cells: readonly string[]): string => `| ${cells.join(" | ")} |\n`;
   const rule = HEADINGS.map((_, i) => (NUMBER_COLUMNS.has(i) ? "---:" : "---"));
   return {
-    heading: `${machine()}\n\n${line(HEADINGS)}${line(rule)}`,
-    row: (figure) => line(row(metricOf(benches, figure), figure)),
+    heading: `${machine()}\n\n${markdownRow(HEADINGS)}${markdownRow(rule)}`,
+    row: (figure) => markdownRow(row(metricOf(benches, figure), figure)),
   };
+}
+
+/** One bench as a Markdown table, with a column for each contestant and a median in each cell. A missing peer has a dash. */
+export function comparisonTable(bench: Bench): Report {
+  const peers = Object.keys(bench.peers);
+  const columns = ["mesh-30k", ...peers];
+  const rule = ["---", ...columns.map(() => "---:")];
+  return {
+    heading: `${machine()}\n\n${markdownRow([bench.name, ...columns])}${markdownRow(rule)}`,
+    row(figure) {
+      const values = [figure.value, ...peers.map((peer) => figure.peers[peer])];
+      const cells = values.map((value) => (value === undefined ? "–" : inFull(value, figure.unit)));
+      return markdownRow([metricOf([bench], figure).label ?? figure.metric, ...cells]);
+    },
+  };
+}
+
+function markdownRow(cells: readonly string[]): string {
+  return `| ${cells.join(" | ")} |\n`;
+}
+
+/** Two significant digits, written out as in the manual. The label of a rate has its unit. */
+function inFull(value: number, unit: string): string {
+  const digits = value.toLocaleString("en-US", { maximumSignificantDigits: 2 });
+  if (unit === "1" || unit === "1/s") return digits;
+  return unit === "%" ? `${digits}%` : `${digits} ${unit}`;
 }
 
 /** Fits an amount such as "1.23 M/s" or "0.0123 ms". */

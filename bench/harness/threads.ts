@@ -11,6 +11,8 @@ export function moduleUrl(name: string): URL {
 export class Thread implements AsyncDisposable {
   readonly #worker: Worker;
   readonly #failed: Promise<never>;
+  /** The callers of `answer` that still wait, oldest first. */
+  readonly #waiting: ((message: never) => void)[] = [];
 
   constructor(name: string, data: unknown, transfer: readonly Transferable[] = []) {
     this.#worker = new Worker(moduleUrl(name), {
@@ -18,6 +20,7 @@ export class Thread implements AsyncDisposable {
       transferList: [...transfer],
       ...(runsFromSource() ? { execArgv: loaderFlags() } : {}),
     });
+    this.#worker.on("message", (message) => this.#waiting.shift()?.(message as never));
     this.#failed = new Promise((_, reject) => {
       this.#worker.once("error", reject);
       this.#worker.once("exit", (code) => reject(new Error(`${name} ended with ${code}`)));
@@ -26,9 +29,14 @@ export class Thread implements AsyncDisposable {
     this.#failed.catch(() => {});
   }
 
-  /** The next message of the worker; rejects when it ends first. */
+  /** Sends the worker a message. */
+  post(message: unknown): void {
+    this.#worker.postMessage(message);
+  }
+
+  /** The worker's next message that no earlier call waits for. Rejects if the worker ends first. */
   answer<T>(): Promise<T> {
-    const message = new Promise<T>((resolve) => this.#worker.once("message", resolve));
+    const message = new Promise<T>((resolve) => this.#waiting.push(resolve));
     return Promise.race([message, this.#failed]);
   }
 

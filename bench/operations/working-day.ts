@@ -1,9 +1,16 @@
 import { type Effect, VALVES } from "../agents/agent-plant.ts";
 import { withDirectory } from "../capacity/directory.ts";
-import { type Bench, type Measured, type Metric, median, parameter } from "../harness/harness.ts";
+import {
+  type Bench,
+  type Contestant,
+  type Measured,
+  type Metric,
+  median,
+  parameter,
+} from "../harness/harness.ts";
 import { askProcess } from "../harness/processes.ts";
 import { erlang, NO_SPINNING } from "../peers/peer-erlang.ts";
-import type { DayAnswer, DayQuestion } from "./working-day-process.ts";
+import type { Day, DayAnswer, DayQuestion } from "./working-day-process.ts";
 
 /*
  *   29 valves ── a heartbeat every 5 s, and a message at T ──▶ their gateway        × 1,000 lines:
@@ -24,7 +31,7 @@ import type { DayAnswer, DayQuestion } from "./working-day-process.ts";
 const LINES = parameter("working-day.* lines of 30 agents", { smoke: 10, full: 1_000 });
 const GAP_MS = parameter("working-day.* gap ms", { smoke: 10, full: 1_000 });
 const SETTLE_MS = parameter("working-day.* settle ms", { smoke: 10, full: 8_000 });
-const ROUNDS: DayQuestion["rounds"] = [
+const ROUNDS: Day["rounds"] = [
   "start",
   "gap",
   "gap",
@@ -49,17 +56,7 @@ const OF_EACH_ROUND: Readonly<Record<string, Metric>> = {
   wait: { unit: "ms", better: "less" },
 };
 
-async function measure(
-  measured: Measured,
-  variant: Pick<DayQuestion, "effect" | "aheadMs" | "dataDir">,
-): Promise<void> {
-  const question: DayQuestion = {
-    lines: LINES,
-    rounds: ROUNDS,
-    gapMs: GAP_MS,
-    settleMs: SETTLE_MS,
-    ...variant,
-  };
+async function measure(measured: Measured, question: DayQuestion): Promise<void> {
   const { rounds, coreShare, peakBytes } = await askProcess<DayAnswer>(
     "operations/working-day-process",
     question,
@@ -81,6 +78,24 @@ async function measure(
   measured("peak", peakBytes / 2 ** 20);
 }
 
+/** Runs a day in Erlang, with these flags of the emulator. A round's metrics begin with its index, as in `0.effect`. */
+export function dayInErlang(day: Day, flags: readonly string[] = []): Contestant {
+  const { effect, lines, gapMs, settleMs, aheadMs, rounds } = day;
+  const args = [lines, gapMs, settleMs, aheadMs, ...rounds];
+  return erlang(effect, args, { module: "peers/erlang_day", flags });
+}
+
+/** Keeps only the reported rounds of a day in Erlang, under their names. */
+function reportedRounds(inErlang: Contestant): Contestant {
+  const names = new Map(Object.entries(REPORTED).map(([name, round]) => [String(round), name]));
+  return (measured) =>
+    inErlang((metric, value) => {
+      const [round, key] = metric.split(".");
+      if (key === undefined) measured(metric, value);
+      else if (names.has(round)) measured(`${names.get(round)}.${key}`, value);
+    });
+}
+
 const EFFECTS: Readonly<Record<Effect, string>> = {
   tells: "tells within a worker",
   across: "tells across workers",
@@ -89,8 +104,14 @@ const EFFECTS: Readonly<Record<Effect, string>> = {
 
 function workingDay(effect: Effect, aheadMs: number): Bench {
   const acts = aheadMs === 0 ? "acts at T" : `acts ${aheadMs} ms ahead`;
-  const module = "peers/erlang_day";
-  const sizes = [LINES, GAP_MS, SETTLE_MS, aheadMs];
+  const day: Day = {
+    lines: LINES,
+    effect,
+    aheadMs,
+    rounds: ROUNDS,
+    gapMs: GAP_MS,
+    settleMs: SETTLE_MS,
+  };
   return {
     name: `working-day.${effect}${aheadMs === 0 ? "" : "-ahead"}`,
     question: `How punctual are the ${EFFECTS[effect]} of 30,000 stored agents under load, with ${acts}: at first, after a pause, and next to busy processes?`,
@@ -103,10 +124,11 @@ function workingDay(effect: Effect, aheadMs: number): Bench {
       cpu: { unit: "%", better: "less" },
       peak: { unit: "MiB", better: "less" },
     },
-    ours: (measured) => withDirectory((dataDir) => measure(measured, { effect, aheadMs, dataDir })),
+    ours: (measured) =>
+      withDirectory((dataDir) => measure(measured, { ...day, runtime: "mesh", dataDir })),
     peers: {
-      Erlang: erlang(effect, sizes, { module }),
-      "Erlang, not spinning": erlang(effect, sizes, { module, flags: NO_SPINNING }),
+      Erlang: reportedRounds(dayInErlang(day)),
+      "Erlang, not spinning": reportedRounds(dayInErlang(day, NO_SPINNING)),
     },
   };
 }

@@ -1,6 +1,6 @@
 %% The bench working-day, which operations/working-day.ts describes. Compiled and run by peer-erlang.ts:
-%%   erl -noshell -pa DIRECTORY -run erlang_day main tells|across|events LINES GAP_MS SETTLE_MS AHEAD_MS
-%% Prints one line a metric, `NAME VALUE`.
+%%   erl -noshell -pa DIRECTORY -run erlang_day main tells|across|events LINES GAP_MS SETTLE_MS AHEAD_MS ROUND...
+%% Each ROUND is start, gap, pause or neighbours. Prints one line a metric, `NAME VALUE`; those of a round begin with its index.
 -module(erlang_day).
 -export([main/1]).
 
@@ -14,7 +14,8 @@
 -define(NEIGHBOURS, 3).
 -define(COMPUTING, "console.log(); for (const end = Date.now() + 20_000; Date.now() < end; );").
 
-main([Effect | Sizes]) ->
+main([Effect | Args]) ->
+    {Sizes, Rounds} = lists:split(4, Args),
     [Lines, GapMs, SettleMs, AheadMs] = [list_to_integer(Size) || Size <- Sizes],
     {Gateways, OfLines} = lists:unzip([line() || _ <- lists:seq(1, Lines)]),
     Valves = lists:append(OfLines),
@@ -26,20 +27,22 @@ main([Effect | Sizes]) ->
                             "events" -> Listener
                         end}
      || {Gateway, OfLine} <- lists:zip(Gateways, OfLines), Valve <- OfLine],
-    After = fun(Ms, Neighbours) -> timer:sleep(Ms), cascade([Listener | Gateways], Valves, AheadMs, Neighbours) end,
-    First = After(SettleMs, 0),
-    Warm = lists:last([After(GapMs, 0) || _ <- lists:seq(1, 5)]),
+    Results = [cascade([Listener | Gateways], Valves, AheadMs, await_round(Round, GapMs, SettleMs)) || Round <- Rounds],
+    [io:format("~b.~s ~.3f~n", [Index, Name, Value * 1.0])
+     || {Index, Metrics} <- lists:zip(lists:seq(0, length(Results) - 1), Results), {Name, Value} <- Metrics],
+    io:format("peak ~.3f~n", [peak_kib() / 1024]),
+    halt(0).
+
+%% Does what precedes a cascade, and returns the number of processes that compute next to it.
+await_round("start", _, SettleMs) -> timer:sleep(SettleMs), 0;
+await_round("gap", GapMs, _) -> timer:sleep(GapMs), 0;
+await_round("neighbours", GapMs, _) -> timer:sleep(GapMs), ?NEIGHBOURS;
+await_round("pause", _, SettleMs) ->
     [erlang:garbage_collect(Process) || Process <- processes()],
     FromMs = processor_ms(),
     timer:sleep(SettleMs),
     io:format("cpu ~.3f~n", [100 * (processor_ms() - FromMs) / SettleMs]),
-    Paused = After(0, 0),
-    After(GapMs, 0),
-    Busy = After(GapMs, ?NEIGHBOURS),
-    [io:format("~s.~s ~.3f~n", [Round, Name, Value * 1.0])
-     || {Round, Metrics} <- [{first, First}, {warm, Warm}, {paused, Paused}, {busy, Busy}], {Name, Value} <- Metrics],
-    io:format("peak ~.3f~n", [peak_kib() / 1024]),
-    halt(0).
+    0.
 
 %% User and system time of all threads, in Linux's ticks of 10 ms.
 processor_ms() ->
@@ -68,6 +71,7 @@ cascade(Receivers, Valves, AheadMs, NeighbourCount) ->
     EffectsMs = effects(Receivers, length(Valves), []),
     [os:cmd("kill " ++ integer_to_list(Pid)) || Pid <- Neighbours],
     Count = length(Valves),
+    Count = length(EffectsMs),
     [{acted, 100 * length(LateMs) / Count},
      {effect, lists:nth((Count + 1) div 2, EffectsMs)},
      {arrived, lists:last(EffectsMs)},

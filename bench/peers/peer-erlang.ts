@@ -24,7 +24,7 @@ export interface ErlangOptions {
 /** Runs one benchmark of an Erlang module. Measures nothing if Erlang is not installed. */
 export function erlang(
   benchmark: string,
-  sizes: readonly number[],
+  args: readonly (number | string)[],
   { module = "peers/erlang_peer", schedulers, flags = [] }: ErlangOptions = {},
 ): Contestant {
   return async (measured) => {
@@ -37,7 +37,7 @@ export function erlang(
         ...["-noshell", "+P", String(PROCESSES), "-pa", directory],
         ...flags,
         ...(schedulers === undefined ? [] : ["+S", String(schedulers)]),
-        ...["-run", basename(module), "main", benchmark, ...sizes.map(String)],
+        ...["-run", basename(module), "main", benchmark, ...args.map(String)],
       ],
       { timeout: LIMIT_MS, killSignal: "SIGKILL", cwd: directory },
     );

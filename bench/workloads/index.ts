@@ -45,8 +45,10 @@ const PACED: Workload = { kind: "paced", pauseMs: 2, asks: PACED_ASKS };
 const WAIT = duration("µs", 1);
 const PER_TEXT = duration("µs", TEXTS);
 const PER_TASK = duration("µs", TASKS);
-const HEARTBEATS: Workload = { kind: "heartbeats", leads: LEADS, rounds: POLLS };
-const BEATS = rate(LEADS * GROUP * POLLS);
+/** 1,000 leads poll 30 members each, as fast as they can. */
+export const HEARTBEATS: Workload = { kind: "heartbeats", leads: LEADS, rounds: POLLS };
+/** The heartbeats a second of `HEARTBEATS`. */
+export const BEATS: Reading = rate(LEADS * GROUP * POLLS);
 
 /**
  * The classic actor workloads, through the public API with default options. Each contestant runs in a fresh process,

@@ -5,7 +5,7 @@ import { GROUP, type Prepared, sumBelow, type Workload, xorshift } from "./workl
 const TIMEOUT_MS = 120_000;
 
 /** The actors of one workload in nact, which has one thread and passes references. */
-class Actors {
+export class Actors {
   readonly system: Ref<never> = start();
   #names = 0;
   #open = 0;

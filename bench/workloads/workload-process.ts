@@ -7,7 +7,7 @@ import { type NamedWorkload, type Prepared, runsOf, type Workload } from "./work
 /** What to run. The answer is the median time of the later half of the runs, in ms. */
 export type WorkloadQuestion =
   | {
-      readonly runtime: "mesh" | "unsigned mesh" | "nact" | "piscina" | "bare loop";
+      readonly runtime: "mesh" | "unsigned mesh" | "nact" | "postMessage" | "piscina" | "bare loop";
       readonly workload: Workload;
     }
   | { readonly runtime: "async mesh" | "text mesh"; readonly workload: Workload }
@@ -20,6 +20,8 @@ async function prepare(asked: WorkloadQuestion): Promise<Prepared> {
   const { workload, runtime } = asked;
   if (runtime === "bare loop") return (await import("./on-bare-loop.ts")).onBareLoop(workload);
   if (runtime === "nact") return (await import("./on-nact.ts")).onNact(workload);
+  if (runtime === "postMessage")
+    return (await import("./on-post-message.ts")).onPostMessage(workload);
   if (runtime === "piscina") return (await import("./on-piscina.ts")).onPiscina(workload);
   const { onMesh } = await import("./on-mesh.ts");
   if (runtime === "async mesh") return onMesh(workload, {}, "mesh-agent-async");

@@ -12,7 +12,7 @@ const LIMIT_MS = 180_000;
 /** Each contestant also has a separate time limit. */
 const ALL_LIMIT_MS = IS_RELEASE_CHECK ? 1_800_000 : 300_000;
 /** Running every bench takes minutes, so only a release check does. These cover the harness and its peers. */
-const SAMPLE = ["workload.ask", "workload.heartbeats", "named.calls-disk"];
+const SAMPLE = ["headline", "workload.ask", "workload.heartbeats", "named.calls-disk"];
 /** A release check runs them in several steps, such as `2/3`. */
 const [SHARD, SHARDS] = (process.env.MESH_BENCH_SHARD ?? "1/1").split("/").map(Number);
 const SUBJECTS = BENCHES.filter(({ name }, index) =>
@@ -97,8 +97,11 @@ for (const subject of SUBJECTS)
         // No call of a mesh without a disk waits for a sync.
         const least =
           subject.name === "arrival" || figure.metric === "waited" ? 0 : Number.MIN_VALUE;
-        for (const theirs of Object.values(figure.peers))
-          expect(theirs, figure.metric).toBeGreaterThanOrEqual(least);
+        for (const [peer, theirs] of Object.entries(figure.peers)) {
+          // Erlang reads its processor time in ticks of 10 ms, and a small load can take less than one.
+          const isInTicks = figure.metric === "cpu" && peer.startsWith(OPTIONAL_PEER);
+          expect(theirs, figure.metric).toBeGreaterThanOrEqual(isInTicks ? 0 : least);
+        }
       }
       const measured = new Set(figures.flatMap(({ peers }) => Object.keys(peers)));
       measured.delete(OPTIONAL_PEER);
@@ -144,3 +147,20 @@ test("--markdown prints the machine and a table of the figures", async () => {
   expect(lines[2]).toMatch(/^\| bench \| metric \| median \|/);
   expect(lines[4]).toMatch(/^\| named\.call \| \w+ \| [\d.]+ µs \|/);
 });
+
+test(
+  "headline --markdown prints a column for each contestant, and one number in each cell",
+  async () => {
+    const args = ["headline", "--smoke", "--markdown", "--without", OPTIONAL_PEER];
+    const { status, stdout, stderr } = await bench(...args);
+    expect(status, stderr).toBe(0);
+    expect(stdout.trimEnd().split("\n").slice(2), stderr).toEqual([
+      "| headline | mesh-30k | nact | postMessage |",
+      "| --- | ---: | ---: | ---: |",
+      expect.stringMatching(/^\| heartbeats a second \|( [\d,]+ \|){3}$/),
+      expect.stringMatching(/^\| share of a core at [^|]+ \|( [\d.]+% \|){3}$/),
+      expect.stringMatching(/^\| median lateness at T \|( [\d.,]+ ms \|){3}$/),
+    ]);
+  },
+  LIMIT_MS,
+);
