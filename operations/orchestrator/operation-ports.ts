@@ -1,7 +1,10 @@
 import type { Spans } from "../../actors/sending/spans.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
+import type { AskOptions } from "../../base/api/actor/context.ts";
 import { MeshStoppedError } from "../../base/api/actor/errors.ts";
 import type { Random } from "../../base/api/actor/ports.ts";
+import type { Target } from "../../base/api/actor/ref.ts";
+import type { Answer } from "../../base/api/actor/result.ts";
 import type { Scheduler } from "../../base/platform/scheduler.ts";
 import type { Forecasts } from "./forecasts.ts";
 import type { ScoreAnswers } from "./kpi-recorder.ts";
@@ -30,4 +33,10 @@ export interface OperationPorts {
 export function nowOf({ thread, isRunning }: OperationPorts): number {
   if (!isRunning()) throw new MeshStoppedError();
   return thread.refreshClock();
+}
+
+/** Asks one agent from the main thread. */
+export interface Asker {
+  /** Resolves with the answer, or with state 0 at the timeout. Rejects if the message cannot be sent. */
+  ask<A>(target: Target<unknown, A>, message: unknown, options?: AskOptions): Promise<Answer<A>>;
 }

@@ -15,8 +15,8 @@ import type {
 import { answerOf, type Call } from "../../base/api/named/call.ts";
 import { keyOfName, kindOfName } from "../../base/api/named/name.ts";
 import { defined } from "../../base/coordination/primitives/values.ts";
+import type { Asker } from "../orchestrator/operation-ports.ts";
 import type { Delegations } from "./delegations.ts";
-import type { OutsideAsks } from "./outside-asks.ts";
 import { outcomeOfAnswer } from "./task-outcomes.ts";
 
 /** Default timeout of a pipeline, ms. */
@@ -26,7 +26,7 @@ const PIPELINE_MS = 5_000;
 export interface PipelinePorts {
   readonly thread: ThreadContext;
   readonly delegations: Delegations;
-  readonly asks: OutsideAsks;
+  readonly asks: Asker;
 }
 
 /** The agent that a stage went to, and its answer. */

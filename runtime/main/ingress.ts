@@ -13,6 +13,7 @@ import type { NamedRecords } from "../../operations/agenda/record-sender.ts";
 import type { TimedCall } from "../../operations/agenda/timed-call.ts";
 import type { OperationRequest } from "../../operations/orchestrator/operation-attempt.ts";
 import type { ScatterOptions } from "../../operations/orchestrator/operation-plan.ts";
+import { SAMPLE } from "../../operations/orchestrator/sample-asks.ts";
 import type { Selection } from "../../operations/orchestrator/selection.ts";
 import {
   DELEGATE_MS,
@@ -20,7 +21,6 @@ import {
   type ReservationEnd,
   type TaskOptions,
 } from "../../operations/tasks/delegations.ts";
-import { SAMPLE } from "../../operations/tasks/outside-asks.ts";
 import { runPipeline } from "../../operations/tasks/pipeline.ts";
 import { USUAL_TIMEOUT_MS as USUAL_MS } from "../../supervisors/safeguards/modes.ts";
 import type { Safeguards } from "../../supervisors/safeguards/safeguards.ts";
@@ -48,11 +48,12 @@ export function openIngress(
     orchestrator,
     entrance,
     asks,
+    samples,
     delegations,
     agenda,
   }: Pick<
     MainOperations,
-    "selector" | "orchestrator" | "entrance" | "asks" | "delegations" | "agenda"
+    "selector" | "orchestrator" | "entrance" | "asks" | "samples" | "delegations" | "agenda"
   >,
   modes: Safeguards["modes"],
   spans: Spans,
@@ -97,7 +98,7 @@ export function openIngress(
         agents: () => Math.min(sample, count(select, needs)),
       };
       return runAdmitted("mesh ask sample", request, (leftMs) =>
-        asks.askMany(target, message, modes.withScaledTimeout(within(options, leftMs), USUAL_MS)),
+        samples.ask(target, message, modes.withScaledTimeout(within(options, leftMs), USUAL_MS)),
       );
     },
 

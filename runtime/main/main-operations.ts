@@ -27,18 +27,19 @@ import { Orchestrator } from "../../operations/orchestrator/orchestrator.ts";
 import type { OrchestratorPorts } from "../../operations/orchestrator/orchestrator-ports.ts";
 import { ReachedAgents } from "../../operations/orchestrator/reached-agents.ts";
 import { Resends } from "../../operations/orchestrator/resends.ts";
+import { SampleAsks } from "../../operations/orchestrator/sample-asks.ts";
 import type { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
 import { Selector } from "../../operations/orchestrator/selection.ts";
 import { StoredRoutes } from "../../operations/orchestrator/stored-routes.ts";
 import { type DelegationPorts, Delegations } from "../../operations/tasks/delegations.ts";
 import { type MeshTasks, meshTasks } from "../../operations/tasks/mesh-tasks.ts";
-import { OutsideAsks } from "../../operations/tasks/outside-asks.ts";
 import { UnfinishedOperations } from "../../storage/unfinished-operations.ts";
 import type { ConflictFacade } from "../../supervisors/conflicts/conflict-facade.ts";
 import { USUAL_TIMEOUT_MS } from "../../supervisors/safeguards/modes.ts";
 import type { Safeguards } from "../../supervisors/safeguards/safeguards.ts";
 import { readSchedules } from "../config/schedule-option.ts";
 import type { ThreadComponents } from "../dispatch/thread-components.ts";
+import { MainAsks } from "./main-asks.ts";
 import type { MainServicesPorts } from "./main-ports.ts";
 
 /** The dependencies of {@link MainOperations}. Services that are built after it are given as functions. */
@@ -71,7 +72,8 @@ export class MainOperations {
   readonly open: OpenOperations;
   readonly agenda: Agenda;
   readonly entrance: Entrance;
-  readonly asks: OutsideAsks;
+  readonly asks: MainAsks;
+  readonly samples: SampleAsks;
   readonly delegations: Delegations;
   readonly tasks: MeshTasks;
   readonly unfinished: UnfinishedOperations;
@@ -145,7 +147,8 @@ export class MainOperations {
       scoreAnswers: (kind, answers, elapsedMs) =>
         this.scores.answers(kind, answers, clock.nowMs(), elapsedMs),
     } satisfies DelegationPorts;
-    this.asks = new OutsideAsks(ports);
+    this.asks = new MainAsks(ports);
+    this.samples = new SampleAsks(ports, this.asks);
     this.delegations = new Delegations(ports);
     const journal =
       outside.journal &&

@@ -1,18 +1,15 @@
 import { setMaxListeners } from "node:events";
-import { resolve } from "../../actors/cell/resolve.ts";
-import type { AskSender } from "../../actors/messaging/ask-sender.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { AskOptions } from "../../base/api/actor/context.ts";
 import { InvalidOptionError } from "../../base/api/actor/errors.ts";
-import type { ActorRef, Target } from "../../base/api/actor/ref.ts";
+import type { ActorRef } from "../../base/api/actor/ref.ts";
 import { isRefusal } from "../../base/api/actor/refusal.ts";
 import type { Answer } from "../../base/api/actor/result.ts";
 import type { AgentSelection, AskGroups, AskSelection } from "../../base/api/mesh/operation-api.ts";
 import { writeMeaning } from "../../base/coordination/conflicts/written-value.ts";
 import { defined } from "../../base/coordination/primitives/values.ts";
-import { tagOf } from "../../base/coordination/registry/child-ref.ts";
 import { contradicting } from "../../base/coordination/safeguards/disagreement.ts";
-import { nowOf, type OperationPorts } from "../orchestrator/operation-ports.ts";
+import type { Asker, OperationPorts } from "./operation-ports.ts";
 
 /** Default sample size. */
 export const SAMPLE = 100;
@@ -21,47 +18,18 @@ const NAMED = 10;
 /** The answer of a sampled agent, or why there is none. */
 type Outcome<V> = Answer<V> | { readonly error: string };
 
-/** The dependencies of {@link OutsideAsks}. */
-export interface OutsideAskPorts extends OperationPorts {
-  readonly askSender: AskSender;
-}
+/** `mesh.ask` of a selection. */
+export class SampleAsks {
+  readonly #ports: OperationPorts;
+  readonly #asks: Asker;
 
-/** Asks one agent, or a sample of agents, for the program that runs the mesh. */
-export class OutsideAsks {
-  readonly #ports: OutsideAskPorts;
-
-  constructor(ports: OutsideAskPorts) {
+  constructor(ports: OperationPorts, asks: Asker) {
     this.#ports = ports;
-  }
-
-  /** Resolves with the answer, or with state 0 at the timeout. Rejects if the message cannot be sent. */
-  ask<A>(target: Target<unknown, A>, message: unknown, options?: AskOptions): Promise<Answer<A>> {
-    const { thread, spans, askSender } = this.#ports;
-    try {
-      nowOf(this.#ports);
-      const index = resolve(thread, target as ActorRef | string);
-      const { orchestrator } = thread.view.topology;
-      const tag = tagOf(thread.view.topology, target);
-      const answer =
-        spans.telemetry === undefined
-          ? askSender.open(orchestrator, index, message, options, undefined, tag)
-          : this.#askInSpan(index, message, options, tag);
-      return answer as Promise<Answer<A>>;
-    } catch (error) {
-      return Promise.reject(error);
-    }
-  }
-
-  #askInSpan(agent: number, message: unknown, options?: AskOptions, tag?: number): Promise<Answer> {
-    const { thread, spans, askSender } = this.#ports;
-    const { orchestrator } = thread.view.topology;
-    return spans.asking(agent, () =>
-      askSender.open(orchestrator, agent, message, options, undefined, tag),
-    );
+    this.#asks = asks;
   }
 
   /** Asks a sample of a selection, and groups the answers by value, the largest group first. */
-  async askMany<V>(
+  async ask<V>(
     selection: AskSelection<AgentSelection>,
     message: unknown,
     options: AskOptions = {},
@@ -84,12 +52,12 @@ export class OutsideAsks {
     const answers: (readonly [agent: number, answer: string | undefined])[] = [];
     await Promise.all(
       asked.map(async (agent) => {
-        const outcome = await this.ask<V>(agent as ActorRef<unknown, V>, message, each).catch(
-          (error: Error) => {
+        const outcome = await this.#asks
+          .ask<V>(agent as ActorRef<unknown, V>, message, each)
+          .catch((error: Error) => {
             if (options.signal?.aborted === true) throw error;
             return { error: error.message, ...(isRefusal(error) && { code: error.code }) };
-          },
-        );
+          });
         if ("state" in outcome && outcome.state !== 0) responses++;
         if ("state" in outcome && outcome.state === 1)
           answers.push([agent, writeMeaning(outcome.value)]);
