@@ -6,8 +6,8 @@ import {
   type PresenceCode,
   UNCONFIRMED,
 } from "../../base/coordination/registry/presence.ts";
-import type { HiddenClasses } from "../thread/hidden-classes.ts";
 import type { RemoteSystems } from "../thread/remote-systems.ts";
+import { QueueTime, type RemoteTurnCell, remoteTurnOf } from "./remote-turn.ts";
 
 const CODES: ReadonlyMap<Presence, PresenceCode> = new Map<Presence, PresenceCode>([
   ["present", PRESENT],
@@ -15,35 +15,12 @@ const CODES: ReadonlyMap<Presence, PresenceCode> = new Map<Presence, PresenceCod
   ["absent", ABSENT],
 ]);
 
-/** The time that one turn has waited for the mesh's own connections. */
-export class QueueTime {
-  #endedMs = 0;
-  /** When the open wait began, ms of the mesh clock. */
-  #sinceMs: number | undefined;
-
-  /** The time so far, ms. */
-  totalMs(nowMs: number): number {
-    return this.#endedMs + nowMs - (this.#sinceMs ?? nowMs);
-  }
-
-  setQueued(isQueued: boolean, nowMs: number): void {
-    this.#endedMs = this.totalMs(nowMs);
-    this.#sinceMs = isQueued ? nowMs : undefined;
-  }
-}
-
 /** What {@link CellRemote} uses of its cell. */
-interface Cell {
+interface Cell extends RemoteTurnCell {
   readonly self: number;
   readonly alive: boolean;
   readonly slot: number;
   readonly clock: Clock;
-  readonly host: { readonly thread: { readonly hiddenClasses: HiddenClasses } };
-  readonly more: {
-    actedMs: number | undefined;
-    readyMs: number | undefined;
-    queue: QueueTime | undefined;
-  };
 }
 
 /** The `ctx.remote` of one incarnation. */
@@ -89,19 +66,20 @@ export class CellRemote implements RemoteSystem {
   }
 
   setQueued(isQueued: boolean): void {
-    const { alive, slot, more, clock, host } = this.#cell;
+    const { alive, slot, clock, host } = this.#cell;
     if (!alive || slot === 0) return;
-    more.queue ??= host.thread.hiddenClasses.keep("queue time", new QueueTime());
-    more.queue.setQueued(isQueued, clock.nowMs());
+    const turn = remoteTurnOf(this.#cell);
+    turn.queue ??= host.thread.hiddenClasses.keep("queue time", new QueueTime());
+    turn.queue.setQueued(isQueued, clock.nowMs());
   }
 
   readyAt(meshMs: number): void {
     if (!this.#cell.alive || this.#cell.slot === 0) return;
-    this.#cell.more.readyMs = Number.isFinite(meshMs) ? meshMs : Number.NaN;
+    remoteTurnOf(this.#cell).readyMs = Number.isFinite(meshMs) ? meshMs : Number.NaN;
   }
 
   actedAt(meshMs: number | undefined): void {
     if (!this.#cell.alive || this.#cell.slot === 0) return;
-    this.#cell.more.actedMs = Number.isFinite(meshMs) ? meshMs : Number.NaN;
+    remoteTurnOf(this.#cell).actedMs = Number.isFinite(meshMs) ? meshMs : Number.NaN;
   }
 }

@@ -4,10 +4,20 @@ import { MeshError } from "../../base/api/actor/errors.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
-import type { AgentCell } from "./cell.ts";
+import type { ThreadContext } from "../thread/context.ts";
+
+/** What a stash uses of its cell. */
+interface Cell {
+  readonly self: number;
+  readonly slot: number;
+  readonly label: string;
+  readonly host: { readonly thread: ThreadContext };
+  readonly extras: { readonly stash: number[] | undefined } | undefined;
+  readonly more: { stash: number[] | undefined };
+}
 
 /** Puts the message of the current turn aside. */
-export function stashRunning(cell: AgentCell): void {
+export function stashRunning(cell: Cell): void {
   const { plan, view } = cell.host.thread;
   const { more } = cell;
   if (cell.slot === 0)
@@ -25,7 +35,7 @@ export function stashRunning(cell: AgentCell): void {
 }
 
 /** Puts stashed messages back in front of the mailbox, oldest first. */
-export function unstashAll(cell: AgentCell): void {
+export function unstashAll(cell: Cell): void {
   const stash = cell.extras?.stash;
   if (stash === undefined) return;
   const { mailboxes, view, runQueue } = cell.host.thread;
@@ -41,7 +51,7 @@ export function unstashAll(cell: AgentCell): void {
 }
 
 /** Removes the running turn's message from the stash: if the turn fails after stashing it, it is still consumed. */
-export function unstashRunning(cell: AgentCell): void {
+export function unstashRunning(cell: Cell): void {
   const stash = cell.extras?.stash;
   if (stash?.[stash.length - 1] === cell.slot) stash.pop();
 }

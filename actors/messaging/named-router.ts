@@ -1,3 +1,4 @@
+import type { AgentCell } from "../cell/cell.ts";
 import type { NamedRequest, NamedRow } from "../thread/control-requests.ts";
 import type { OperationPart } from "./operation-part.ts";
 
@@ -16,6 +17,8 @@ export interface NamedRouter {
   hasActed(row: number, slot: number): boolean;
   /** Whether the row's run is idle, and every call in its mailbox is a repeat that waits for that run's result. */
   hasOnlyRepeats(row: number): boolean;
+  /** The first line of the MESH_STATE_UNREADABLE of the agent in `cell`, until a load succeeds. */
+  unreadableStateOf(cell: AgentCell): string | undefined;
   /** Makes an idle agent, given by its cell's state, READY for `part` without a turn. False if it needs one. */
   prepareAtOnce(part: OperationPart, state: unknown): boolean;
   /** Called when the operation in `slot` has been put behind an open turn or another message of any row. */

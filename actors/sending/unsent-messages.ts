@@ -22,6 +22,7 @@ import { DeadLetterCode } from "./dead-letter-code.ts";
 import { type DeliveryMode, isDurable } from "./delivery-mode.ts";
 import type { FastSender } from "./fast-sender.ts";
 import type { LoadShedder } from "./load-shedder.ts";
+import { marksTells } from "./marked-tells.ts";
 import type { OutgoingQueues } from "./outgoing-queues.ts";
 import { pollDelayMs } from "./poll-delay.ts";
 import type { Posts } from "./posts.ts";
@@ -205,7 +206,7 @@ export class UnsentMessages implements TimerTarget {
       entry.receipt?.settle("dropped");
       return;
     }
-    if (cell.marksTells(this.#hooks.journal?.flush)) markTell(entry.header);
+    if (marksTells(cell, this.#hooks.journal?.flush)) markTell(entry.header);
     // A durable tell that leaves before a wait is not undone with the turn: the handler may act on its receipt.
     if (cell.isMarked && cell !== this.#pausing) this.#deliveryMode.makeProvisional(entry.header);
     cell.sendsWaiting++;

@@ -1,7 +1,8 @@
 /** Whether an agent may run now. Every way to run a turn asks here. */
 import { isOver } from "../../base/coordination/registry/agent-state.ts";
 import { FROZEN_MARKS, RouteMark } from "../../base/coordination/routing/routes.ts";
-import { type AgentCell, needsGeneralPath } from "../cell/cell.ts";
+import type { AgentCell } from "../cell/cell.ts";
+import { needsGeneralPath } from "../cell/cell-extras.ts";
 import type { ThreadView } from "../thread/memory.ts";
 
 // Copies, because V8 reads an imported binding again at each use.

@@ -149,6 +149,10 @@ export class NamedHost implements NamedRouter {
     return activation !== undefined && this.#parts.blockedCalls.hasOnlyRepeats(activation);
   }
 
+  unreadableStateOf(cell: AgentCell): string | undefined {
+    return this.#parts.loader.unreadable.errorOf(cell);
+  }
+
   prepareAtOnce(part: SectorOperation, state: unknown): boolean {
     return this.#runner.operations.prepareAtOnce(part, state as Activation);
   }

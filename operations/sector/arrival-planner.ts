@@ -259,11 +259,11 @@ export class ArrivalPlanner implements TurnTimings {
   arrived(part: SectorOperation, bit: number, nowMs: number): void {
     const agent = part.firstAgent + bit;
     const cell = part.arrivalMs > 0 ? this.#cells.cellOf(agent) : undefined;
-    const extras = cell?.extras;
+    const remoteTurn = cell?.extras?.remoteTurn;
     // A named agent may be READY without a turn.
     const hasTurn = cell?.slot === part.slot;
     part.meter?.answered(agent, hasTurn ? this.#thread.runQueue.turnMs[agent] : 0);
-    const readyMs = extras?.readyMs ?? nowMs;
+    const readyMs = remoteTurn?.readyMs ?? nowMs;
     // Of a remote system that has waited for T and gives no time, it is known only that it was READY by then.
     part.row(
       bit,
@@ -271,7 +271,7 @@ export class ArrivalPlanner implements TurnTimings {
       (readyMs || part.arrivalMs) - (part.arrivalMs || part.createdMs),
     );
     if (part.arrivalMs === 0 || Number.isNaN(readyMs)) return;
-    const othersMs = nowMs - readyMs + (extras?.queue?.totalMs(nowMs) ?? 0);
+    const othersMs = nowMs - readyMs + (remoteTurn?.queue?.totalMs(nowMs) ?? 0);
     this.#learn(part, bit, othersMs, hasTurn);
   }
 
@@ -368,8 +368,8 @@ export class ArrivalPlanner implements TurnTimings {
     const { topology, registry } = this.#thread.view;
     if (!part.has(OperationFlag.LARGE) || !isDeviceRow(topology, registry, agent))
       return Number.NaN;
-    const { prepareMs, measured } = this.#cells.cellOf(agent)?.extras ?? {};
-    const ownMs = prepareMs ?? measured?.processingMs ?? Number.NaN;
+    const { remoteTurn, measured } = this.#cells.cellOf(agent)?.extras ?? {};
+    const ownMs = remoteTurn?.prepareMs ?? measured?.processingMs ?? Number.NaN;
     return 2 * registry.latencyMs[agent] + ownMs + 1;
   }
 
@@ -385,7 +385,7 @@ export class ArrivalPlanner implements TurnTimings {
     // The turn no longer has the message, so decode it again, but only if the behavior weighs messages.
     const message = behavior?.weigh && this.#payloadReader.decodeAt(words, view.custody.bytes, at);
     const weight = weightOf(behavior, message);
-    const queuedMs = extras?.queue?.totalMs(nowMs) ?? 0;
+    const queuedMs = extras?.remoteTurn?.queue?.totalMs(nowMs) ?? 0;
     const delayMs = nowMs - createdMs - queuedMs;
     // A lower bound can only raise an estimate, or impatient callers would make a slow agent look fast.
     if (wasCutShort && !this.#isUnderestimated(agent, delayMs, weight)) return;

@@ -83,7 +83,7 @@ export class PendingActs {
 
   /** What the agent's open turn gave to `ctx.remote.actedAt`, ms: NaN for no report, undefined without a call. */
   reportOf(agent: number): number | undefined {
-    return this.#cells.cellOf(agent)?.extras?.actedMs;
+    return this.#cells.cellOf(agent)?.extras?.remoteTurn?.actedMs;
   }
 
   /** Whether the holding agent `bit` may still begin to act. */
@@ -175,12 +175,16 @@ export class PendingActs {
       bit = part.nextBit(bit + 1)
     ) {
       const cell = this.#cells.cellOf(part.firstAgent + bit);
-      if (cell?.slot === part.slot && cell.reportExtraMs > 0)
+      if (cell?.slot === part.slot && this.#reportExtraMs(cell) > 0)
         dueMs = Math.max(dueMs, cell.deadlineMs);
       else if (this.#awaitsWorker(part, bit))
         dueMs = Math.max(dueMs, this.endMs(part) + REPORTS_MS);
     }
     return dueMs;
+  }
+
+  #reportExtraMs({ extras, host, self, slot }: AgentCell): number {
+    return extras?.remoteTurn?.reportExtraMs(host.thread, self, slot) ?? 0;
   }
 
   /**

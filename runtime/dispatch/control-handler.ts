@@ -318,7 +318,8 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
     const stashed = cell?.extras?.stash?.length || undefined;
     const head = thread.mailboxes.peek(agent);
     const clock = thread.remotes.clocks.reading(agent);
-    const { waitsFor, waitedFor, unreadableState } = cell?.extras ?? {};
+    const { waitsFor, waitedFor } = cell?.extras ?? {};
+    const unreadableState = cell && hooks.named?.unreadableStateOf(cell);
     const isStored =
       cell?.alive !== true && checkpoints.has(agent) && !isNamedRow(view.topology, agent);
     return {

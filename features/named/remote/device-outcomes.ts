@@ -1,4 +1,5 @@
 import { ReportedConflict } from "../../../actors/cell/commit.ts";
+import { remoteTurnOf } from "../../../actors/cell/remote-turn.ts";
 import { UncertainRefusal } from "../../../actors/turns/uncertain-refusal.ts";
 import { deadlineError } from "../../../base/api/actor/errors.ts";
 import { RefusalError, refuse } from "../../../base/api/actor/refusal.ts";
@@ -74,7 +75,7 @@ export class DeviceOutcomes {
       part?.row(activation.row - part.firstAgent, ROW_RELEASE_ERROR, Number.NaN);
     // The turn's length includes the network and the wait for T, and must not be learned as the processing time.
     cell.measured(Number.NaN, Number.NaN);
-    cell.more.prepareMs = message.processingMs;
+    remoteTurnOf(cell).prepareMs = message.processingMs;
     if (!holds) this.#observeOutcome(wait);
     if (!holds) this.#countOutcome(wait);
     if (!isAnswered(wait)) return this.#giveUp(wait);
@@ -121,7 +122,7 @@ export class DeviceOutcomes {
     const { latencyMs, processingMs, currentSinceMs } = this.#thread.view.registry;
     const { error, delivery, sends, sentMs } = message;
     if (kind?.remote?.members !== undefined && error !== undefined)
-      cell.more.hasRemoteFailed = isServiceFailure(error);
+      remoteTurnOf(cell).hasFailed = isServiceFailure(error);
     // The reports of a large operation mostly wait for each other.
     if (part?.has(OperationFlag.LARGE) === true) return;
     if (isAnswered(wait)) {

@@ -7,6 +7,7 @@ import { errorText } from "../../../base/coordination/primitives/values.ts";
 import { wallNowMs } from "../../../base/platform/clock.ts";
 import { afterMicrotasks } from "../../../base/platform/scheduler.ts";
 import { FrameKind } from "../../../mailbox/frame.ts";
+import { detachTurn, handleAbort } from "../caller-ties.ts";
 import { fieldsOf, withoutHeader } from "../calls/call-header.ts";
 import type { EventHost } from "../events/event-host.ts";
 import type { Mistakes } from "../mistakes.ts";
@@ -512,7 +513,7 @@ export class Run {
 
   /** From now on, the action can be cancelled: by an interrupting call, or by its caller's abort. */
   #becomeCancellable(): void {
-    this.transaction.cell.handleAbort(() => this.cancellation.cancel());
+    handleAbort(this.transaction.cell, () => this.cancellation.cancel());
     this.#parts.onRun(this, true);
   }
 
@@ -540,7 +541,7 @@ export class Run {
     if (this.#log?.record.status === "ordinary") this.#log.becomeRun(this.call());
     // A run outlives its caller's timeout, so replace a signal that this timeout has already aborted.
     if (!isAborted && cell.extras?.controller?.signal.aborted) cell.extras.controller = undefined;
-    cell.detach();
+    detachTurn(cell);
     if (isNew) this.#becomeCancellable();
     else this.#parts.onRun(this, false);
   }

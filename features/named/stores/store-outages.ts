@@ -1,6 +1,7 @@
 import type { AgentCell } from "../../../actors/cell/cell.ts";
 import { MeshError } from "../../../base/api/actor/errors.ts";
 import { FrameKind } from "../../../mailbox/frame.ts";
+import { isDetached } from "../caller-ties.ts";
 import { type NamedThread, pause, retryDelayMs } from "../thread.ts";
 
 const STORE = "the store";
@@ -15,7 +16,7 @@ export function isOneWay({ view }: NamedThread, { slot }: AgentCell): boolean {
  * or is a run.
  */
 export function waitsOutOutages(thread: NamedThread, cell: AgentCell): boolean {
-  return cell.isDetached || isOneWay(thread, cell);
+  return isDetached(cell) || isOneWay(thread, cell);
 }
 
 /**

@@ -14,6 +14,7 @@ import { FrameKind } from "../../../mailbox/frame.ts";
 import { countActionError } from "../action-counters.ts";
 import type { Activation } from "../activation.ts";
 import { operationConflict, reportConflict } from "../call-conflicts.ts";
+import { isAwaited } from "../caller-ties.ts";
 import { fieldsOf } from "../calls/call-header.ts";
 import { errorReply, resultReply } from "../calls/calls.ts";
 import type { LargeResults } from "../calls/large-results.ts";
@@ -361,7 +362,7 @@ export class ActionOutcomes {
   #failRun(run: Run, message: Call, error: unknown): TurnResult {
     const { activation, kind, cell } = run.transaction;
     const isOneWay = this.frameKind(cell) === FrameKind.TELL;
-    const fate = run.isRun ? fateOf(run, error, !isOneWay && cell.isAwaited) : "none";
+    const fate = run.isRun ? fateOf(run, error, !isOneWay && isAwaited(cell)) : "none";
     if (fate === "dead letter")
       this.log(activation, message, error, "a run failed, and is a dead letter");
     const next = new Transaction(activation, kind, cell);

@@ -157,13 +157,10 @@ export class ActionRunner implements TurnSteps {
       permit = await this.#parts.loads.enter(cell);
       try {
         await this.#parts.loader.load(activation, kind, permit);
-        this.#parts.loader.unreadable.delete(kind, activation.name);
-        if (cell.extras !== undefined) cell.extras.unreadableState = undefined;
+        this.#parts.loader.unreadable.delete(kind, activation.name, cell);
       } catch (error) {
-        if (error instanceof MeshError && error.code === "MESH_STATE_UNREADABLE") {
-          this.#parts.loader.unreadable.add(kind, activation.name, error.message);
-          cell.more.unreadableState = error.message.split("\n", 1)[0];
-        }
+        if (error instanceof MeshError && error.code === "MESH_STATE_UNREADABLE")
+          this.#parts.loader.unreadable.add(kind, activation.name, cell, error.message);
         release();
         throw error;
       }

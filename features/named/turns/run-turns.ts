@@ -5,6 +5,7 @@ import { actionOf, argumentsOf, type Call, isWake } from "../../../base/api/name
 import { wallNowMs } from "../../../base/platform/clock.ts";
 import { FrameKind } from "../../../mailbox/frame.ts";
 import type { Activation } from "../activation.ts";
+import { detachTurn, handleAbort, isAwaited } from "../caller-ties.ts";
 import { callOf, fieldsOf, type HeaderFields } from "../calls/call-header.ts";
 import { RESET, Verb } from "../calls/protocol.ts";
 import { SUBSCRIBE, UNSUBSCRIBE } from "../events/notices.ts";
@@ -219,10 +220,10 @@ export class RunTurns {
     const { activation, cell } = transaction;
     const { interrupts, thread } = this.#parts;
     // If the call has already cancelled something, run its action even though its caller has timed out.
-    const isLate = this.#outcomes.frameKind(cell) === FrameKind.ASK && !cell.isAwaited;
+    const isLate = this.#outcomes.frameKind(cell) === FrameKind.ASK && !isAwaited(cell);
     if (isLate && interrupts.hasHit(activation, thread.view.overflow.rankOf(cell.slot))) {
-      cell.detach();
-      cell.handleAbort(() => {});
+      detachTurn(cell);
+      handleAbort(cell, () => {});
     }
     const retrying = [...(activation.runs?.retrying ?? [])].find(({ isCancelled }) => !isCancelled);
     if (retrying === undefined && !this.#parts.streams.has(activation)) return run();
