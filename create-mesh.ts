@@ -3,7 +3,7 @@ import type { MeshOptions } from "./base/api/mesh/mesh-options.ts";
 import type { WithTree, WithTreeOptions } from "./base/api/mesh/tree-access.ts";
 import type { Devices } from "./base/api/named/device-access.ts";
 import type { UntypedKinds } from "./base/api/named/handle.ts";
-import { withHealthAlerts } from "./console/reports/health-alerts.ts";
+import { withConsole } from "./console/cli/embedded-mesh.ts";
 import { startMesh } from "./runtime/start/start-mesh.ts";
 
 // Editors show the first overload until a call resolves, so it has the common case. `this: never` keeps calls from
@@ -95,11 +95,5 @@ export function createMesh<Kinds, Roles>(
 /** Starts a mesh from options whose type does not tell whether it has named agents or devices. */
 export function createMesh(options: MeshOptions): Promise<Mesh>;
 export async function createMesh(options: MeshOptions): Promise<Mesh> {
-  const starting = startMesh(options).then(withHealthAlerts);
-  if (options?.dataDir === undefined || options.control === false) return starting;
-  // Loads while the workers start. If it cannot, the start reports why: the package is bundled.
-  const control = import("./console/cli/embedded-control.ts").catch(() => undefined);
-  const mesh = await starting;
-  await (await control)?.serveControl(mesh, options.log !== "silent");
-  return mesh;
+  return await withConsole(startMesh(options), options);
 }

@@ -44,6 +44,7 @@ test("no entry point or thread loads the console until it is used", () => {
     "meshMetrics",
     "serveControl",
     "serveMesh",
+    "withConsole",
     "withHealthAlerts",
   ]);
   for (const name of ["serveConnection", "ControlClient", "tableOf"])
