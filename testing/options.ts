@@ -3,6 +3,7 @@ import { InvalidOptionError } from "../base/api/actor/errors.ts";
 import { knownOptions } from "../base/api/actor/known-options.ts";
 import type { AgentModule } from "../base/api/mesh/agent-api.ts";
 import type { MeshOptions } from "../base/api/mesh/mesh-options.ts";
+import { REMOVED_OPTIONS } from "../base/api/mesh/removed-options.ts";
 import type { Tree } from "../base/api/mesh/tree.ts";
 import { isKind } from "../base/api/named/kind.ts";
 import { defined } from "../base/coordination/primitives/values.ts";
@@ -24,7 +25,6 @@ const MESH_OPTIONS = [
   "maxActive",
   "workers",
   "mailbox",
-  "values",
   "maxPayloadBytes",
   "custodyBytes",
   "overflowBytes",
@@ -90,7 +90,7 @@ export interface TestSettings {
 
 /** Checks the options that only `testMesh` has. Throws InvalidOptionError. */
 export function readTestOptions(given: TestMeshOptions & Definitions): TestSettings {
-  const options = knownOptions("options", given, OPTIONS);
+  const options = knownOptions("options", given, OPTIONS, (name) => REMOVED_OPTIONS.get(name));
   const tree = options?.tree;
   const code = readCode(options, tree !== undefined);
   const { seed = 1, startMs = START_MS, realWaitMs = REAL_WAIT_MS, faults = "none" } = options;

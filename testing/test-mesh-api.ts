@@ -43,7 +43,6 @@ export interface TestMeshOptions
     | "maxActive"
     | "workers"
     | "mailbox"
-    | "values"
     | "maxPayloadBytes"
     | "custodyBytes"
     | "overflowBytes"

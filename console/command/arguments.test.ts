@@ -53,6 +53,7 @@ describe("usage errors are reported", () => {
     [["tell", AGENT, "x", "--priority", "4"], /tell: priority: expected a whole number .*got "4"/],
     [["ask", AGENT, "x", "--timeout", "5"], /ask: timeout: expected a duration .*got "5"/],
     [["agents", "--class", "Z"], /agents: class: expected one of CLASS_A_EDGE.*got "Z"/],
+    [["start", "--values", "exact"], /start: unknown flag --values; remove it/],
     [["start", "--sector", "3"], /start: unknown flag --sector; did you mean "--sectors"\?/],
     [["nope"], /unknown command "nope"/],
     [["inspct"], /unknown command "inspct"; did you mean "inspect"\?/],

@@ -1,5 +1,7 @@
 /** Parses the words after a command name into its arguments. */
+
 import { type ParseArgsConfig, parseArgs } from "node:util";
+import { REMOVED_OPTIONS } from "../../base/api/mesh/removed-options.ts";
 import { didYouMean } from "../../base/coordination/nearest.ts";
 import { usageError } from "../terminal/exit.ts";
 import {
@@ -92,6 +94,8 @@ function parse(
     const flag = flags.get(name);
     if (flag === undefined) {
       const known = [...flags.keys()].map((each) => `--${each}`);
+      const removed = command.name === "start" ? REMOVED_OPTIONS.get(name) : undefined;
+      if (removed) throw usageError(command.name, `unknown flag ${rawName}; ${removed}`);
       const hint = rawName.startsWith("--") ? didYouMean(rawName, known) : "";
       throw usageError(command.name, `unknown flag ${rawName}${hint}`);
     }

@@ -119,7 +119,6 @@ export interface Settings {
   readonly supervision: SupervisionOptions | undefined;
   readonly predictor: PredictorKind | undefined;
   readonly trust: TrustLevel | undefined;
-  readonly values: "exact" | undefined;
   /** Comma-separated NATS servers through which nodes connect. */
   readonly join: string | undefined;
   readonly node: string | undefined;
@@ -453,7 +452,6 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
   joinCa: file("CA certificate (PEM) for verifying the NATS server"),
   joinCert: file("this node's client certificate (PEM)"),
   joinKey: file("private key (PEM) for --join-cert"),
-  values: setting("has no effect: values are always exact", "mode", choice(["exact"] as const)),
   seed: count(0, 4_294_967_295, "seed for the agents' random numbers"),
   log: {
     ...setting(`log level: ${LEVELS.join(", ")}`, "level", choice(LEVELS), "info"),

@@ -14,6 +14,7 @@ test.each([
   ],
   [{ mailbox: { constructor: 1 } }, "expected one of maxMessages, maxBytes, overflow"],
   [{ data: "d" }, 'did you mean "dataDir"?'],
+  [{ values: "exact" }, 'unknown option "values"; remove it'],
   [{ heartbeatMs: null }, "heartbeatMs: expected a value"],
   [{ nodes: { tls: { cert: null } } }, "nodes.tls.cert: expected a value"],
 ])("%j is refused with what was probably meant", (options, text) => {

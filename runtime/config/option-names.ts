@@ -6,6 +6,7 @@ import {
   type TableOf,
 } from "../../base/api/actor/known-options.ts";
 import type { MeshOptions } from "../../base/api/mesh/mesh-options.ts";
+import { REMOVED_OPTIONS } from "../../base/api/mesh/removed-options.ts";
 import { POLICY_OPTIONS } from "../../supervisors/policies.ts";
 
 const NAMES: TableOf<MeshOptions> = {
@@ -33,7 +34,6 @@ const NAMES: TableOf<MeshOptions> = {
   from: true,
   workers: true,
   mailbox: { maxMessages: true, maxBytes: true, overflow: true },
-  values: true,
   maxPayloadBytes: true,
   custodyBytes: true,
   overflowBytes: true,
@@ -99,6 +99,7 @@ const MEANT: ReadonlyMap<string, string> = new Map([
 /** The options as plain objects. Throws InvalidOptionError for an unknown one, and for null. */
 export function knownMeshOptions(options: MeshOptions): MeshOptions {
   return knownOptions("options", options, NAMES as OptionTable, (name, field) => {
+    if (field === "options" && REMOVED_OPTIONS.has(name)) return REMOVED_OPTIONS.get(name);
     const meant = MEANT.get(`${field}.${name}`) ?? (field === "options" && nestedPathOf(name));
     return meant ? `did you mean "${meant}"?` : undefined;
   });

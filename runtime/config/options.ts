@@ -104,12 +104,6 @@ export function readOptions(options: MeshOptions): Settings {
       typeof nodes,
       '{} with a PostgreSQL store, or { join: "nats://host:4222" }',
     );
-  if (options.values !== undefined && options.values !== "exact")
-    throw new InvalidOptionError(
-      "values",
-      options.values,
-      '"exact", or no such option: values are always copied as structuredClone copies them',
-    );
   const modules = readModules(options, topology, workers + 1);
   const usualPayloadBytes = defaultPayloadBytes(modules, nodes !== undefined);
   const maxPayloadBytes = whole("maxPayloadBytes", usualPayloadBytes, 1024, MAX_PAYLOAD_BYTES);

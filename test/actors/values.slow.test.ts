@@ -36,7 +36,7 @@ describe("values", () => {
     const value = exactValues();
     const start = (options: object) => startMesh("echo", { workers: 1, ...options });
     {
-      await using mesh = await start({ dataDir, values: "exact" });
+      await using mesh = await start({ dataDir });
       await call(mesh, FIRST, { keep: value });
       await call(mesh, SAME_THREAD, { keep: new Set([7]) });
       await mesh.freeze("all", { file });
@@ -50,10 +50,10 @@ describe("values", () => {
     deepStrictEqual(await call(mesh, SAME_THREAD, { read: true }), new Set([7]));
   });
 
-  test("there is no mode that converts them", async () => {
-    await expect(startMesh("echo", { values: "convert" })).rejects.toMatchObject({
+  test("the removed option `values` is refused", async () => {
+    await expect(startMesh("echo", { values: "exact" })).rejects.toMatchObject({
       code: "MESH_INVALID_OPTION",
-      field: "values",
+      message: expect.stringContaining('"values"; remove it'),
     });
   });
 

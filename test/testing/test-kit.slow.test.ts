@@ -370,6 +370,7 @@ test.each([
   [{ kinds: counter }, /kinds: expected the definitions by name/],
   [{ kinds: {} }, /exports no kind/],
   [{ agent: "./agent.js" }, /agent: expected the result of defineAgent/],
+  [{ kinds, values: "exact" }, /unknown option "values"; remove it/],
   [{ kinds, dataDir: "data" }, /unknown option "dataDir"/],
   [{ kinds, faults: "many" }, /faults: expected one of none, crashes, storm/],
   [{ kinds, seed: -1 }, /seed: expected/],

@@ -77,8 +77,6 @@ export interface MeshOptions {
    */
   readonly workers?: number;
   readonly mailbox?: MailboxOptions;
-  /** Has no effect: values are always copied as `structuredClone` copies them, or refused. */
-  readonly values?: "exact";
   /**
    * Maximum encoded size of one message, bytes. Default 64 KiB, or up to 260,992 with `llm` agents
    * (docs/language-models.md).

@@ -179,9 +179,14 @@ test("class shares are a mapping in the file, and JSON elsewhere", () => {
     assert.match(problemsOf({ flags: { classes: wrong } })[0], /^classes: expected shares/);
 });
 
-test("a total determines the missing topology factors, and `values: exact` is accepted", () => {
-  const { settings } = read({ flags: { total: "120" }, yaml: "sectors: 2\nvalues: exact" });
-  assert.deepInclude(settings, { sectors: 2, values: "exact" });
+test("the removed setting `values` is refused in a file and as a variable", () => {
+  assert.match(problemsOf({ yaml: "values: exact" })[0], /^values: unknown key.*; remove it/);
+  assert.match(problemsOf({ env: { MESH_VALUES: "exact" } })[0], /\(MESH_VALUES\); remove it/);
+});
+
+test("a total determines the missing topology factors", () => {
+  const { settings } = read({ flags: { total: "120" }, yaml: "sectors: 2" });
+  assert.deepInclude(settings, { sectors: 2 });
   assert.equal(settings.clusters * settings.agents, 60);
   const [problem] = problemsOf({ flags: { total: "10", agents: "3" } });
   assert.match(problem, /^total: expected a multiple of 3 \(agents 3\).* got 10 \(--total\)$/);

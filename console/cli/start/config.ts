@@ -6,6 +6,7 @@
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { REMOVED_OPTIONS } from "../../../base/api/mesh/removed-options.ts";
 import type { Tree, TreeChanges } from "../../../base/api/mesh/tree.ts";
 import { didYouMean } from "../../../base/coordination/nearest.ts";
 import { isRecord } from "../../../base/coordination/primitives/values.ts";
@@ -88,6 +89,7 @@ export function readConfig(from: ConfigSources): Config {
     const { path } = SETTINGS[key];
     variables[variableOf(key)] = asText(path === undefined ? inputOf(key, written) : settings[key]);
   }
+  checkRemovedVariables(from.env, problems);
   if (settings.agent === undefined) checkTraces(settings.traces, sources.traces, problems);
   settings.data = resolve(from.cwd, String(settings.data));
   const draft = { settings, sources, problems };
@@ -106,6 +108,14 @@ export function readConfig(from: ConfigSources): Config {
     sources: sources as Config["sources"],
     variables,
   };
+}
+
+/** Other unknown variables are ignored, because they may be the app's own. */
+function checkRemovedVariables(env: NodeJS.ProcessEnv, problems: string[]): void {
+  for (const [key, advice] of REMOVED_OPTIONS) {
+    const variable = variableOf(key);
+    if (env[variable]) problems.push(`${flagOf(key)}: unknown setting (${variable}); ${advice}`);
+  }
 }
 
 /** Formats a value for an environment variable: a list of words with commas, an object or a list of them as JSON. */
@@ -366,8 +376,9 @@ function readFile(full: string, path: string, problems: string[]): Map<string, W
   for (const { key: name, value, typed, place } of readConfigFile(full, path, problems)) {
     const key = ALSO_IN_CAMEL_CASE.includes(name) ? flagOf(name) : name;
     if (!known.includes(key)) {
+      const removed = REMOVED_OPTIONS.get(key);
       const all = `expected one of ${known.join(", ")}`;
-      const hint = didYouMean(key, known) || `; ${all}`;
+      const hint = removed === undefined ? didYouMean(key, known) || `; ${all}` : `; ${removed}`;
       problems.push(`${key}: unknown key, got ${key}: ${shownValue(value)} (${place})${hint}`);
     } else if (value !== null) {
       // A key without a value, such as `workers:`, is ignored.
