@@ -32,7 +32,7 @@ import { MeshFacade } from "../runtime/main/mesh-facade.ts";
 import { behaviorOf, catalogOf, type MainModule } from "../runtime/modules/behavior-modules.ts";
 import { checkStarted } from "../runtime/start/start-check.ts";
 import { AdapterServices } from "../runtime/workers/adapter-services.ts";
-import { journalRingBytes } from "../storage/journal/journal.ts";
+import { journalRingBytes } from "../storage/journal/journal-settings.ts";
 import { journalStoppedWorkers } from "../storage/journal/stopped-workers.ts";
 import { checkRestored, unrestoredStatus } from "../storage/restore-check.ts";
 import type { ThreatStore } from "../supervisors/safeguards/threats-file.ts";

@@ -14,7 +14,7 @@ import { MeshDatabase } from "../../features/network/nodes/postgres/mesh-databas
 import { ID_FILE } from "../../features/network/nodes/postgres/mesh-registration.ts";
 import { isDiskOutdated } from "../../features/network/nodes/postgres/outdated-disk.ts";
 import { NODES_SCHEMA, SQL } from "../../features/network/nodes/postgres/schema.ts";
-import { assertUnlocked, setJournalAside } from "../../storage/journal/journal.ts";
+import { assertUnlocked, setJournalAside } from "../../storage/journal/journal-directory.ts";
 import { JOURNAL_DIRECTORY } from "../../storage/journal/journal-files.ts";
 
 /** A node that is about to start. */

@@ -22,9 +22,9 @@ import {
   NOTHING_LIVE,
 } from "../../mailbox/journal-entry.ts";
 import { BatchBuilder } from "./batch-builder.ts";
-import { RUNS } from "./journal.ts";
 import { ExtentFile, JournalLossError } from "./journal-extent.ts";
 import { JOURNAL_DIRECTORY, type JournalReader, openJournalFiles } from "./journal-files.ts";
+import { RUNS } from "./journal-identity.ts";
 import { type JournalMesh, textOf } from "./journal-recovery.ts";
 import {
   JournalCorruptError,

@@ -3,7 +3,6 @@ import type { StoreProgress } from "../../actors/thread/store-progress.ts";
 import { MeshError } from "../../base/api/actor/errors.ts";
 import { doneEntry, endedEntry } from "../../mailbox/journal-entry.ts";
 import { JOURNAL_CONTROL_WORDS } from "../../mailbox/layout.ts";
-import { SEGMENT_BYTES } from "./journal.ts";
 import { cutOfJournal } from "./journal-cut.ts";
 import { ExtentFile } from "./journal-extent.ts";
 import { JOURNAL_DIRECTORY, type JournalFolder, openJournalFiles } from "./journal-files.ts";
@@ -13,6 +12,7 @@ import {
   type RecoveredJournal,
   recoverForStart,
 } from "./journal-recovery.ts";
+import { SEGMENT_BYTES } from "./journal-settings.ts";
 import { continueJournal } from "./journal-start.ts";
 import { JournalWriter } from "./journal-writer.ts";
 import { type StoredCall, storedCalls } from "./stored-calls.ts";
