@@ -4,7 +4,9 @@ import type { AlertCheck, AlertFinding } from "../../base/api/services/alert-api
 import { systemClock } from "../../base/platform/clock.ts";
 import { backupLine } from "./backup-health.ts";
 import { failedRunLines } from "./failed-runs.ts";
-import { damageLines, type HealthLine, journalLines, storeLines, threatLine } from "./health.ts";
+import type { HealthLine } from "./health-line.ts";
+import { threatLine } from "./safeguard-health.ts";
+import { damageLines, journalLines, storeLines } from "./storage-health.ts";
 
 /** The checks of a mesh. Those that need the store are separate, so that they cannot delay the report of its failure. */
 export function alertChecksOf(mesh: Mesh): AlertCheck[] {

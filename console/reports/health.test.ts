@@ -6,7 +6,8 @@ import { BY_OPERATOR } from "../../base/api/services/incident-api.ts";
 import { KpiStats } from "../../base/coordination/kpis/kpis.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { Host } from "../../test/support/host.ts";
-import { type HealthGrade, type HealthReport, healthOf } from "./health.ts";
+import { type HealthReport, healthOf } from "./health.ts";
+import type { HealthGrade } from "./health-line.ts";
 
 const HOUR_MS = 3_600_000;
 const NOW_MS = 500_000 * HOUR_MS + 1_000;

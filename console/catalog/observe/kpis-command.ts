@@ -5,7 +5,7 @@ import { type HistorySpan, nextPeriodMs } from "../../../base/coordination/kpis/
 import { splitCamelCase } from "../../../base/coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { choiceOption } from "../../command/parameters.ts";
-import { AVAILABILITY_MEANING, lastHourNote } from "../../reports/health.ts";
+import { AVAILABILITY_MEANING, lastHourNote } from "../../reports/kpi-health.ts";
 import { renderSilence, type Silence, silenceOf } from "../../reports/silent-nodes.ts";
 import {
   formatDuration,
