@@ -217,7 +217,7 @@ export const restartCommand: MeshCommand = meshCommand({
     "At a terminal, a restart that deletes a state asks first. A named agent is reset only by its name, which deletes its state and schedule. `lamp:*` restarts the " +
     "active agents of a kind, which with --reset requires the admin role and a step-up.",
   parameters: {
-    address: { ...ADDRESS, takesRole: true },
+    address: { ...ADDRESS, takesRole: true, takesExport: true },
     reset: flagOption("delete the stored states, and start with init"),
     keepState: flagOption("keep the stored states, which is the default"),
     restore: textOption(

@@ -20,6 +20,7 @@ import { defined } from "../../base/coordination/primitives/values.ts";
 import { expectedAgent, isTreeSelection } from "../../base/coordination/topology/address.ts";
 import { type Arguments, briefly, type MeshCommand, meshCommand } from "../command/command.ts";
 import { messageOf } from "../command/message.ts";
+import { NO_EXPORT, ON_OWN_NODE } from "../command/name-sorts.ts";
 import {
   addressOption,
   choiceArgument,
@@ -66,7 +67,7 @@ type Readable = Pick<ConflictLog, "list" | "total" | "get" | "verify">;
 const PARAMETERS = {
   action: choiceArgument(ACTIONS, "list (default), show or resolve with an id, or verify"),
   id: textArgument("the id of a conflict", "id of a conflict"),
-  agent: addressOption("an address", "filter by agent"),
+  agent: addressOption("an address", "filter by agent", { ...ON_OWN_NODE, ...NO_EXPORT }),
   type: choiceOption("type", CONFLICT_TYPES, `filter by type: ${CONFLICT_TYPES.join(", ")}`),
   priority: option("0-4", wholeNumber(0, 4), "filter by priority: 0 (background) to 4 (critical)"),
   state: choiceOption("state", CONFLICT_STATES, `filter by state: ${CONFLICT_STATES.join(", ")}`),

@@ -13,6 +13,7 @@ import type {
 import { hasMembers } from "../../base/api/named/devices.ts";
 import { kindOfName } from "../../base/api/named/name.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
+import { onlyNamed } from "../command/name-sorts.ts";
 import { addressArgument, choiceArgument, countOption, textOption } from "../command/parameters.ts";
 import { text } from "../command/values.ts";
 import { usageError } from "../terminal/exit.ts";
@@ -66,6 +67,7 @@ export const devicesCommand: MeshCommand = meshCommand({
     device: addressArgument(
       text("a device such as lamp:porch").optional(),
       "a device; list also takes a kind",
+      onlyNamed("this takes a device, such as lamp:porch; `devices` lists them"),
     ),
     publicKey: textOption("hex", "an Ed25519 public key as hex", "rotate: the new key"),
     set: textOption(

@@ -4,6 +4,7 @@ import type { ReadToken, Trust } from "../../base/api/services/trust-api.ts";
 import { MAX_TOKEN_NAMES, TOKEN_LIFETIME_MS } from "../../base/api/services/trust-types.ts";
 import { defined } from "../../base/coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
+import { NO_IDENTITY } from "../command/name-sorts.ts";
 import {
   addressArgument,
   addressOption,
@@ -42,10 +43,12 @@ export const tokensCommand: MeshCommand = meshCommand({
     subject: addressArgument(
       text("an agent, or a token"),
       "grant: the agent that will hold the token; otherwise the token",
+      NO_IDENTITY,
     ),
     to: addressOption(
       "the address of an agent",
       "narrow: the agent that will hold the narrowed token",
+      NO_IDENTITY,
     ),
     capabilities: option(
       "name,…",
@@ -55,6 +58,7 @@ export const tokensCommand: MeshCommand = meshCommand({
     audience: addressOption(
       "all, or an address",
       "where the token is valid: an agent, cluster, sector or all (default: all; narrow: unchanged)",
+      NO_IDENTITY,
     ),
     ttl: durationOption(
       1,

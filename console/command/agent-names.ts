@@ -1,11 +1,21 @@
 /** Lets every command take every name of an agent. */
+
 import { UnknownActorError } from "../../base/api/actor/errors.ts";
 import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
-import { codeOf } from "../terminal/exit.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
+import { codeOf, usageError } from "../terminal/exit.ts";
 import { shownAddress } from "../terminal/names.ts";
+import { type Refusals, refusalOf } from "./name-sorts.ts";
 
 type Given = Readonly<Record<string, unknown>>;
-type Parameters = Readonly<Record<string, { readonly complete?: unknown }>>;
+
+/** What this file reads of a command. */
+interface NamedParameters {
+  readonly name: string;
+  readonly parameters: Readonly<
+    Record<string, { readonly complete?: unknown; readonly refuses?: Refusals }>
+  >;
+}
 
 /** Agents that an error lists. */
 const MAX_LISTED = 12;
@@ -13,35 +23,68 @@ const MAX_LISTED = 12;
 const REFUSALS: readonly string[] = ["MESH_UNKNOWN_ACTOR", "MESH_INVALID_OPTION", "CONSOLE_USAGE"];
 
 /**
- * Runs a command with each name among its arguments as the mesh reports it. If it refuses a word that is only a key,
- * rejects with an UnknownActorError that lists the agents with that key.
+ * Runs a command with each name among its arguments as the mesh reports it. Rejects with UsageError for a sort of agent
+ * that a parameter refuses. If the command refuses a word that is only a key or an export, rejects with an error that lists
+ * the agents with that key or export.
  */
 export async function withResolvedNames<Data>(
   mesh: Mesh,
-  parameters: Parameters,
+  { name: command, parameters }: NamedParameters,
   given: Given,
   run: (args: Given) => Promise<Data>,
 ): Promise<Data> {
-  const fields = Object.keys(given).filter((field) =>
-    ["address", "worker"].includes(parameters[field]?.complete as string),
-  );
-  const resolved = (value: unknown): unknown => {
-    if (Array.isArray(value)) return value.map(resolved);
-    return typeof value === "string" ? mesh.live.resolveName(value) : value;
-  };
-  const names = Object.fromEntries(fields.map((field) => [field, resolved(given[field])]));
+  const names: Record<string, unknown> = {};
+  for (const [field, value] of Object.entries(given)) {
+    const { complete, refuses = {} } = parameters[field] ?? {};
+    if (complete !== "address" && complete !== "worker") continue;
+    const resolve = async (each: unknown): Promise<unknown> => {
+      if (typeof each !== "string") return each;
+      const name = await mesh.resolveName(each);
+      const refusal = refusalOf(mesh, refuses, name);
+      if (refusal !== undefined) throw usageError(command, `${field}: ${refusal}`, field);
+      if (refuses.export) await refuseExport(mesh, command, name);
+      return name;
+    };
+    names[field] = await (Array.isArray(value) ? Promise.all(value.map(resolve)) : resolve(value));
+  }
   try {
     return await run({ ...given, ...names });
   } catch (error) {
-    const word = Object.values(names)
-      .flat()
-      .find((each) => isRefusalOf(error, each));
-    const agents = word === undefined ? [] : await agentsWithKey(mesh, word as string);
-    if (agents.length === 0) throw error;
-    const listed = agents.slice(0, MAX_LISTED).map(shownAddress).join(", ");
-    const more = agents.length > MAX_LISTED ? ` and ${agents.length - MAX_LISTED} more` : "";
-    const expected = `a full name. This one is unknown, but it is the key of ${listed}${more}`;
-    throw new UnknownActorError(word as string, expected);
+    const words = Object.values(names).flat();
+    const word = words.find((each) => isRefusalOf(error, each)) as string | undefined;
+    if (word === undefined) throw error;
+    const agents = await agentsWithKey(mesh, word);
+    if (agents.length > 0) {
+      const expected = `a full name. This one is unknown, but it is the key of ${listed(agents)}`;
+      throw new UnknownActorError(word, expected);
+    }
+    await refuseExport(mesh, command, word);
+    throw error;
+  }
+}
+
+async function refuseExport(mesh: Mesh, command: string, word: string): Promise<void> {
+  const children = await childrenOfExport(mesh, word);
+  if (children.length === 0) return;
+  const problem = `${word} is an export that children run, which only find, agents, heal, restart, freeze and thaw take`;
+  throw usageError(command, `${problem}; name one of ${listed(children)}`);
+}
+
+function listed(agents: readonly string[]): string {
+  const more = agents.length > MAX_LISTED ? ` and ${agents.length - MAX_LISTED} more` : "";
+  return agents.slice(0, MAX_LISTED).map(shownAddress).join(", ") + more;
+}
+
+/** The addresses of the children that run the export `word`; none if it is no export. */
+export async function childrenOfExport(mesh: Mesh, word: string): Promise<string[]> {
+  const isKind = mesh.named?.kinds.some(({ name }) => name === word);
+  if (/[/:-]/.test(word) || isKind || attempt(() => mesh.select(word)) !== undefined) return [];
+  try {
+    const rows = await mesh.listAgents({ within: word, limit: Number.MAX_SAFE_INTEGER });
+    return rows.flatMap(({ agentId, childOf }) => (childOf === undefined ? [] : agentId));
+  } catch (error) {
+    if (isRefusalOf(error, word)) return [];
+    throw error;
   }
 }
 

@@ -1,10 +1,12 @@
 /** What a command would affect, shown by `--dry-run` and before a confirmation. */
+
 import type { ActorRef } from "../../base/api/actor/ref.ts";
 import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import type { NodesStatus } from "../../base/api/mesh/node-api.ts";
 import type { WorkerStatus } from "../../base/api/mesh/status-api.ts";
 import type { AgentOperations } from "../../base/api/services/live-api.ts";
 import { isRecord } from "../../base/coordination/primitives/values.ts";
+import { parseChildAddress } from "../../base/coordination/topology/child-address.ts";
 import { formatCount, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 
@@ -72,8 +74,10 @@ export function blastRadius(
 ): BlastRadius {
   const { agents, messages, workers, nodes } = mesh.status();
   const { total } = agents;
-  const { from, most } = isDrawn(touched) ? touched : { from: touched ?? [], most: total };
+  const { from, most } = isDrawn(touched) ? touched : { from: touched ?? [], most: Infinity };
   const refs = agentsOf(mesh, [from].flat());
+  const remote = [from].flat().filter(isRemoteChild);
+  const local = refs.slice(0, EXAMPLES).map((ref) => mesh.address(ref));
   const worker = workersOf(workers, nodes).find(({ name }) => name === from);
   // A named agent is affected even if it is not active.
   const isName =
@@ -82,9 +86,9 @@ export function blastRadius(
   return {
     dryRun: true,
     command,
-    agents: { touched: one?.agents ?? Math.min(most, refs.length), total },
+    agents: { touched: one?.agents ?? Math.min(most, refs.length) + remote.length, total },
     ...(most < refs.length && { drawnFrom: refs.length }),
-    examples: one ? [one.name] : refs.slice(0, EXAMPLES).map((ref) => mesh.address(ref)),
+    examples: one ? [one.name] : [...local, ...remote].slice(0, EXAMPLES),
     inFlight: messages.inFlight,
     ...metBy(mesh, refs),
   };
@@ -101,11 +105,15 @@ function metBy(mesh: Mesh, agents: readonly ActorRef[]): OperationsMet {
   return { operations, notes: notesOf(operations) };
 }
 
-/** Resolves names to agents, without duplicates. */
+function isRemoteChild(name: string): boolean {
+  return parseChildAddress(name)?.node !== undefined;
+}
+
+/** Resolves names to agents, without duplicates. Another node's child has no ref here. */
 function agentsOf(mesh: Mesh, names: readonly string[]): readonly ActorRef[] {
-  const refs = names.flatMap((name) =>
-    WORKER.test(name) ? agentsOn(mesh, name) : mesh.select(name),
-  );
+  const refs = names
+    .filter((name) => !isRemoteChild(name))
+    .flatMap((name) => (WORKER.test(name) ? agentsOn(mesh, name) : mesh.select(name)));
   return [...new Set(refs)];
 }
 

@@ -16,6 +16,7 @@ import type { AgentSelection } from "../../base/api/mesh/operation-api.ts";
 import type { ConflictLog } from "../../base/api/services/conflict-log.ts";
 import { attempt } from "../../base/coordination/primitives/values.ts";
 import { expectedAgent, isTreeSelection } from "../../base/coordination/topology/address.ts";
+import { parseChildAddress } from "../../base/coordination/topology/child-address.ts";
 import { maskLogin } from "../../base/platform/logging/mask-login.ts";
 import { withoutSecrets } from "../operator/audit-entry.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
@@ -25,7 +26,7 @@ import { usageError } from "../terminal/exit.ts";
 import { shortened } from "../terminal/format.ts";
 import { withShownNames } from "../terminal/names.ts";
 import type { Style } from "../terminal/style.ts";
-import { withResolvedNames } from "./agent-names.ts";
+import { childrenOfExport, withResolvedNames } from "./agent-names.ts";
 import {
   blastRadius,
   type Drawn,
@@ -35,6 +36,7 @@ import {
 } from "./blast-radius.ts";
 import type { FrontEnd } from "./front-end.ts";
 import type { CommandStreams, LaterResult, MeshConnection } from "./mesh-connection.ts";
+import type { Refusals } from "./name-sorts.ts";
 import { forNamedAgents } from "./named-arguments.ts";
 import { flagOption } from "./parameters.ts";
 import { splitSelection } from "./selection.ts";
@@ -47,6 +49,10 @@ export type FileUse = "reads" | "writes" | "elsewhere";
 export interface Parameter<T = unknown> {
   /** Whether an address may also be a role, or a group of several clusters. */
   readonly takesRole?: true;
+  /** Whether an address may also be an export, which stands for the children that run it. */
+  readonly takesExport?: true;
+  /** The sorts of agents that the command does not apply to. */
+  readonly refuses?: Refusals;
   readonly schema: ValueType<T>;
   readonly help: string;
   /**
@@ -301,8 +307,12 @@ export function meshCommand<const P extends Parameters, Data>(
     checkPlaces(mesh, spec.parameters, args);
     // Reject a target that the command itself would reject, such as a worker.
     const target = Array.isArray(args.select) ? args.select : targetOf(args);
-    if (touches === undefined) mesh.select(target);
-    const radius = blastRadius(mesh, spec.name, touches ? touches(args, mesh) : target);
+    const takesExport = Object.values(spec.parameters).some((each) => each.takesExport);
+    const children = takesExport ? await childrenOfExport(mesh, String(target)) : [];
+    const isRemote = parseChildAddress(String(target))?.node !== undefined;
+    if (touches === undefined && children.length === 0 && !isRemote) mesh.select(target);
+    const touched = children.length > 0 ? children : touches ? touches(args, mesh) : target;
+    const radius = blastRadius(mesh, spec.name, touched);
     return { ...radius, notes: [...radius.notes, ...((await spec.warnings?.(args, mesh)) ?? [])] };
   };
   return Object.freeze<MeshCommand>({
@@ -320,7 +330,7 @@ export function meshCommand<const P extends Parameters, Data>(
     },
     role: destroys ? "admin" : changes === false ? leastRole : "operate",
     run: (session, given) =>
-      withResolvedNames(session.mesh, spec.parameters, given, (args) => runOrPlan(session, args)),
+      withResolvedNames(session.mesh, spec, given, (args) => runOrPlan(session, args)),
     withoutMesh: (dataDir, args, session) =>
       isPlanned(args) ? undefined : spec.withoutMesh?.(dataDir, args, session),
     render: (given, style) => {

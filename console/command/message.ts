@@ -10,6 +10,7 @@ import { NAME } from "../terminal/names.ts";
 import type { Style } from "../terminal/style.ts";
 import { escapeLines } from "../terminal/text-width.ts";
 import type { Parameter } from "./command.ts";
+import { NO_CHILD } from "./name-sorts.ts";
 import { durationOption } from "./parameters.ts";
 import { anything, text, textOrList, wholeNumber } from "./values.ts";
 
@@ -34,6 +35,7 @@ export const SELECT: Parameter<string | undefined> = Object.freeze({
   help: "all, an address such as sector-7, an impedance class, a capability, or a kind such as lamp:* (default: all)",
   value: "selection",
   complete: "address",
+  refuses: NO_CHILD,
 } as const);
 
 /** {@link SELECT} for a command that takes a list. */

@@ -15,12 +15,6 @@ const SELECTED_BY: Readonly<Record<string, string>> = {
   broadcast: "select",
   delegate: "to",
 };
-/** The commands about signing identities, with their arguments that are addresses. An identity stays with a row. */
-const OF_IDENTITIES: Readonly<Record<string, readonly string[]>> = {
-  keys: ["scope"],
-  tokens: ["subject", "to", "audience"],
-  evidence: ["address"],
-};
 
 /**
  * The arguments with a message for `kind:*` turned into a call of its agents. Throws UsageError if the command does not
@@ -40,12 +34,6 @@ export function forNamedAgents(mesh: Mesh, command: string, args: Given): Given 
       "action",
       "does not apply to named agents, which are created by their first call; see --max-active of start",
     );
-  for (const field of OF_IDENTITIES[command] ?? [])
-    if (kindOf(args[field]) !== undefined)
-      refuse(
-        field,
-        "a named agent has no signing identity; restrict its callers with the kind's allow, or shut a device out with devices revoke",
-      );
   const alone = command === "ask" && args.address === undefined ? kindOf(args.message) : undefined;
   if (alone !== undefined)
     refuse(

@@ -1,6 +1,7 @@
 /** The kinds of parameters that commands have. Options are optional. */
 
 import type { Parameter } from "./command.ts";
+import type { Refusals } from "./name-sorts.ts";
 import { choice, duration, flag, text, type ValueType, wholeNumber } from "./values.ts";
 
 /** A positional word from a list, such as a command's action. */
@@ -17,13 +18,21 @@ export function argument<T>(schema: ValueType<T>, help: string): Parameter<T> {
 }
 
 /** An {@link argument} that Tab completes as an address. */
-export function addressArgument<T>(schema: ValueType<T>, help: string): Parameter<T> {
-  return { ...argument(schema, help), complete: "address" };
+export function addressArgument<T>(
+  schema: ValueType<T>,
+  help: string,
+  refuses: Refusals = {},
+): Parameter<T> {
+  return { ...argument(schema, help), complete: "address", refuses };
 }
 
 /** An {@link addressArgument} that may also be a role or a group of the tree. */
-export function scopeArgument<T>(schema: ValueType<T>, help: string): Parameter<T> {
-  return { ...addressArgument(schema, help), takesRole: true };
+export function scopeArgument<T>(
+  schema: ValueType<T>,
+  help: string,
+  refuses?: Refusals,
+): Parameter<T> {
+  return { ...addressArgument(schema, help, refuses), takesRole: true };
 }
 
 /** An optional positional text. `expected` describes it in errors. */
@@ -65,8 +74,12 @@ export function directoryOption(help: string): Parameter<string | undefined> {
 }
 
 /** An option that Tab completes as an address. `expected` describes it in errors. */
-export function addressOption(expected: string, help: string): Parameter<string | undefined> {
-  return { ...textOption("address", expected, help), complete: "address" };
+export function addressOption(
+  expected: string,
+  help: string,
+  refuses: Refusals = {},
+): Parameter<string | undefined> {
+  return { ...textOption("address", expected, help), complete: "address", refuses };
 }
 
 /** An option whose value is a word from a list. `value` is its placeholder in the help. */

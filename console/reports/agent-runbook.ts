@@ -8,6 +8,7 @@
 import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import { kindOfName } from "../../base/api/named/name.ts";
 import type { Why } from "../../base/api/services/why-api.ts";
+import { parseChildAddress } from "../../base/coordination/topology/child-address.ts";
 import { formatDuration } from "../terminal/format.ts";
 import { shownAddress, typedAddress } from "../terminal/names.ts";
 import { circuitLine, frozenLine } from "./barriers.ts";
@@ -62,8 +63,9 @@ export function checkReachable(mesh: Mesh, why: Why): Finding {
   const { address, worker, workerAnswers, blockedBy } = why;
   const nativeCall = checkNativeCall(mesh, worker, REACHED);
   if (nativeCall !== undefined) return nativeCall;
-  const circuit = mesh.circuits.state(address);
-  const isOpen = circuit.state !== "CLOSED";
+  // A child has no circuit breaker.
+  const circuit = parseChildAddress(address) ? undefined : mesh.circuits.state(address);
+  const isOpen = circuit !== undefined && circuit.state !== "CLOSED";
   const found = [workerAnswers ? `${worker} answers` : `${worker} does NOT answer`];
   if (blockedBy !== undefined)
     found.push(

@@ -10,6 +10,7 @@ import {
 } from "../../base/coordination/registry/agent-health.ts";
 import type { AgentImpedance } from "../../base/coordination/registry/agent-impedance.ts";
 import { isInTreePart, isTreeName } from "../../base/coordination/topology/address.ts";
+import { parseChildAddress } from "../../base/coordination/topology/child-address.ts";
 import { formatDuration, formatMoment, formatMs, formatNumber } from "../terminal/format.ts";
 import { NAME, shownAddress, typedAddress } from "../terminal/names.ts";
 import { delayOf } from "../terminal/row.ts";
@@ -100,15 +101,16 @@ export async function unreachableAgents(mesh: Mesh, within?: string): Promise<Li
 
 /**
  * The concerns of the mesh or of a selection, the worst first; each agent has at most one. Of a fixed topology it has
- * only the unreachable agents, because its clusters are reported as a whole, unless `within` is a name of the tree.
+ * only the unreachable agents, because its clusters are reported as a whole, unless `within` is a name of the tree or a child.
  */
 export async function concernsOf(mesh: Mesh, within?: string): Promise<readonly Concern[]> {
   const { agents, stalled } = mesh.status();
   const { topology } = mesh;
-  const isOfTree = within !== undefined && isTreeName(topology, within);
+  const isOfTree =
+    within !== undefined && (isTreeName(topology, within) || !!parseChildAddress(within));
   if (mesh.named === undefined && agents.offline === 0 && !isOfTree) return [];
   const isSingledOut = (address: string): boolean =>
-    isOfTree ? isInTreePart(topology, address, within) : NAME.test(address);
+    isOfTree ? address === within || isInTreePart(topology, address, within) : NAME.test(address);
   const scope = { ...(within !== undefined && { within }), limit: MAX_CONCERNS };
   const down = agents.offline + agents.quarantined;
   const stuck = new Map<string, string>();

@@ -1,6 +1,5 @@
 import { fromUser } from "../../actors/cell/resolve.ts";
 import { groupLoads } from "../../actors/inspection/group-loads.ts";
-import { resolveName } from "../../actors/inspection/resolver.ts";
 import { roleLoads } from "../../actors/inspection/role-loads.ts";
 import { operationIdOf } from "../../actors/sending/shared-payloads.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
@@ -275,7 +274,6 @@ export function liveMesh(
 
     endedOperations: () => [...recent],
     loads: groupLoads(view, clock),
-    resolveName: (name) => resolveName(view, name),
     roleLoads: () => roleLoads(view),
     scheduleCounts: () => schedules.list(),
 

@@ -4,10 +4,13 @@ import { ArgumentError } from "../../base/coordination/primitives/check.ts";
 import { defined } from "../../base/coordination/primitives/values.ts";
 import type { CapabilityTable } from "../../base/coordination/registry/capability.ts";
 import type { AvoidedTarget, RouteTable } from "../../base/coordination/routing/routes.ts";
+import { parseChildAddress } from "../../base/coordination/topology/child-address.ts";
 import type { AvoidedNames } from "./avoided-names.ts";
 
 /** Maximum characters of a route's reason, which is stored with it. */
 const MAX_REASON_LENGTH = 1000;
+
+type AvoidOptions = NonNullable<Parameters<Routes["avoid"]>[1]>;
 
 /** Implements `mesh.route` over the route table, translating capability names to bits. */
 export class MeshRoutes implements Routes {
@@ -31,11 +34,12 @@ export class MeshRoutes implements Routes {
     this.#nowMs = nowMs;
   }
 
-  avoid(
-    target: string,
-    options: { readonly capability?: string; readonly reason?: string } = {},
-  ): void {
-    const { capability, reason } = options;
+  avoid(target: string, options: AvoidOptions = {}): void {
+    this.#add(this.routeAround(target, options));
+  }
+
+  /** The route that {@link avoid} would add now. Throws InvalidOptionError for its options. */
+  routeAround(target: string, { capability, reason }: AvoidOptions): AvoidedRoute {
     if (reason !== undefined && !(typeof reason === "string" && reason.length <= MAX_REASON_LENGTH))
       throw new InvalidOptionError(
         "reason",
@@ -43,7 +47,9 @@ export class MeshRoutes implements Routes {
         `a text of at most ${MAX_REASON_LENGTH} characters`,
       );
     this.#namesFor(target, capability)?.check(target);
-    this.#add({ target, sinceMs: this.#nowMs(), ...defined({ capability, reason }) });
+    if (capability !== undefined && parseChildAddress(target) !== undefined)
+      throw new InvalidOptionError("capability", capability, "none: only a class can have one");
+    return { target, sinceMs: this.#nowMs(), ...defined({ capability, reason }) };
   }
 
   #add(route: AvoidedRoute): void {

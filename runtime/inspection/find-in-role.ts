@@ -1,7 +1,9 @@
 /** `mesh.find` for a role, on main: has each worker search its states, and merges what they find. */
+
 import { REQUEST_MS } from "../../actors/messaging/control-sender.ts";
 import type { SearchReply, SearchRequest } from "../../actors/thread/control-requests.ts";
 import { InvalidOptionError, MeshError } from "../../base/api/actor/errors.ts";
+import type { AgentNames } from "../../base/api/mesh/mesh-services.ts";
 import type { RoleFindOptions, RoleMatch } from "../../base/api/mesh/role-queries.ts";
 import { sectorAddress } from "../../base/coordination/topology/address.ts";
 import type { IndexRange } from "../../base/coordination/topology/placement.ts";
@@ -25,6 +27,7 @@ type Seen = Omit<SearchReply, "matches">;
 /** See `RoleQueries.find`. `kinds` are the names that an error offers besides the roles. */
 export async function* findInRole(
   parts: InspectionParts,
+  names: AgentNames,
   kinds: readonly string[],
   role: string,
   where: unknown = {},
@@ -40,7 +43,9 @@ export async function* findInRole(
   const query = { verb: "search-states", role, conditions, fields } as const;
   const list = new MatchList(options);
   const replies = await Promise.all(
-    sectorsByWorker(parts).map((sectors) => search(parts, { ...query, sectors }, list, options)),
+    sectorsByWorker(parts).map((sectors) =>
+      search(parts, names, { ...query, sectors }, list, options),
+    ),
   );
   checkNames(replies.flat(), kinds, role, fields);
   for (const match of list.finish()) yield match;
@@ -62,6 +67,7 @@ function sectorsByWorker({ thread: { view } }: InspectionParts): IndexRange[] {
 /** Asks one worker for slices, until it has no more, or the list is full and every field was seen. Returns the rest of its replies. */
 async function search(
   { thread, requests }: InspectionParts,
+  names: AgentNames,
   query: Omit<SearchRequest, "from">,
   list: MatchList,
   { timeoutMs = REQUEST_MS, signal }: RoleFindOptions,
@@ -81,12 +87,19 @@ async function search(
         `the worker of ${sectorAddress(query.sectors.from)} did not search its agents within ${timeoutMs} ms; retry when it is back`,
       );
     const { matches, ...seen } = reply;
-    list.add(matches);
+    list.add(matches.map((match) => namedHere(names, match)));
     replies.push(seen);
     for (const field of reply.present) unseen.delete(field);
     from = list.isFull && unseen.size === 0 ? undefined : reply.next;
   }
   return replies;
+}
+
+function namedHere(names: AgentNames, match: RoleMatch): RoleMatch {
+  const { address, childOf } = match;
+  return childOf === undefined
+    ? match
+    : { ...match, address: names.addressOfChild(address, childOf) };
 }
 
 /** A misspelt role or field would otherwise look like a query without matches. */

@@ -60,6 +60,11 @@ export function localServices(
             incidentsOf: (address) => incidents.of(address),
             assertNotFrozen: (what) => main.freezer.assertNotFrozen(what),
           }),
+    names: {
+      resolveName: async (name) => own(name),
+      addressOfChild: (address) => address,
+      browse: async (name, query) => adminActions.browse(own(name), query),
+    },
     reports: {
       kpis: () => main.kpis(),
       incidents: () => incidents.list(),

@@ -54,6 +54,7 @@ import type { ReloadOptions, ReloadResult } from "../../base/api/services/reload
 import type { RestartOptions, RestartResult } from "../../base/api/services/restart-api.ts";
 import type { Why } from "../../base/api/services/why-api.ts";
 import type { Kpis } from "../../base/coordination/kpis/kpis.ts";
+import { attempt } from "../../base/coordination/primitives/values.ts";
 import type { AgentImpedance } from "../../base/coordination/registry/agent-impedance.ts";
 import { refOf, withoutTag } from "../../base/coordination/registry/child-ref.ts";
 import type {
@@ -62,12 +63,15 @@ import type {
   SectorSummary,
 } from "../../base/coordination/registry/summary.ts";
 import { indexOfAddress } from "../../base/coordination/topology/address.ts";
+import { parseChildAddress } from "../../base/coordination/topology/child-address.ts";
 import type { Topology } from "../../base/coordination/topology/topology.ts";
 import type { NamedClient } from "../../features/named/client.ts";
+import { WHOLE_MESH } from "../../supervisors/healing/diagnostics.ts";
 import type { Membership } from "../../supervisors/members/membership.ts";
 import { withNameCircuits } from "../../supervisors/safeguards/name-circuits.ts";
 import { findInRole } from "../inspection/find-in-role.ts";
 import { openTap } from "../inspection/open-tap.ts";
+import { ChildRole } from "./child-roles.ts";
 import type { MainServices } from "./main-services.ts";
 import { checkEvent, checked, serviceOptions } from "./service-options.ts";
 
@@ -184,7 +188,7 @@ export abstract class MeshFacade {
     const query = serviceOptions("browse", given);
     if (checkType("address", address, "string").includes(":"))
       return this.#namedFor("browse").browse(address, query);
-    return this.#mainServices.adminActions.browse(this.#named(address), query);
+    return this.#services.names.browse(address, query);
   }
 
   async tap(address: string, options: { signal?: AbortSignal } = {}): ReturnType<Mesh["tap"]> {
@@ -196,10 +200,16 @@ export abstract class MeshFacade {
   }
 
   async countUnsaved(address: string): Promise<number | undefined> {
-    // Named agents are always saved, and a child of another node has no address here.
+    // Named agents are always saved, and the children of other nodes have no rows here.
     if (checkType("address", address, "string").includes(":")) return 0;
-    if (/^[^/]+\/spawned-\d/.test(address)) return undefined;
-    return this.#mainServices.adminActions.countUnsaved(this.#named(address));
+    const name = await this.resolveName(address);
+    if (parseChildAddress(name)?.node !== undefined) return undefined;
+    if (this.#mayBeExport(name) && (await this.#childRole(name))) return undefined;
+    return this.#mainServices.adminActions.countUnsaved(name);
+  }
+
+  async resolveName(name: string): Promise<string> {
+    return this.#services.names.resolveName(checkType("name", name, "string"));
   }
 
   kpis(): Kpis {
@@ -211,6 +221,8 @@ export abstract class MeshFacade {
   }
 
   async heal(target?: string, options?: HealOptions): Promise<HealResult> {
+    const role = this.#mayBeExport(target) && (await this.#childRole(target));
+    if (role) return role.heal(serviceOptions("heal", options));
     return this.#services.healer.heal(
       target === undefined ? target : this.#named(target),
       serviceOptions("heal", options),
@@ -218,13 +230,17 @@ export abstract class MeshFacade {
   }
 
   async freeze(scope?: string, options?: FreezeOptions): Promise<FreezeResult> {
+    const role = this.#mayBeExport(scope) && (await this.#childRole(scope));
+    if (role) return role.freeze(serviceOptions("freeze", options));
     return this.#services.freezer.freeze(
       scope === undefined ? scope : this.#named(scope),
       serviceOptions("freeze", options),
     );
   }
 
-  thaw(scope?: string): Promise<ThawResult> {
+  async thaw(scope?: string): Promise<ThawResult> {
+    const role = this.#mayBeExport(scope) && (await this.#childRole(scope));
+    if (role) return role.thaw();
     return this.#services.freezer.thaw(scope === undefined ? scope : this.#named(scope));
   }
 
@@ -285,7 +301,9 @@ export abstract class MeshFacade {
   }
 
   async listAgents(filter?: AgentListFilter): Promise<readonly ListedAgent[]> {
-    return this.#services.reports.listAgents(this.#within(serviceOptions("listAgents", filter)));
+    const known = serviceOptions("listAgents", filter) ?? {};
+    const role = this.#mayBeExport(known.within) && (await this.#childRole(known.within));
+    return role ? role.list(known) : this.#services.reports.listAgents(this.#within(known));
   }
 
   clusters(sector: string): readonly ClusterSummary[] {
@@ -310,7 +328,14 @@ export abstract class MeshFacade {
     if (this.named !== undefined && (kinds.includes(name) || this.topology.tree === undefined))
       return this.named.find(name, where, options);
     const role = checkType("role", name, "string");
-    return findInRole(this.#mainServices.inspection, kinds, role, where, options);
+    return findInRole(
+      this.#mainServices.inspection,
+      this.#services.names,
+      kinds,
+      role,
+      where,
+      options,
+    );
   }
 
   all(kind: string, options?: object): unknown {
@@ -395,6 +420,23 @@ export abstract class MeshFacade {
     return resolveName(this.#mainServices.thread.view, checkType("address", address, "string"));
   }
 
+  /** Whether a name is a word that stands for nothing else. Only the workers know the exports. */
+  #mayBeExport(name: unknown): name is string {
+    if (typeof name !== "string" || !/^[\p{L}_$][\p{L}\p{N}_$]*$/u.test(name)) return false;
+    const { selector } = this.#mainServices.operations;
+    return !WHOLE_MESH.has(name.toLowerCase()) && attempt(() => selector.named(name)) === undefined;
+  }
+
+  /** Undefined if no module has this export. */
+  async #childRole(name: string): Promise<ChildRole | undefined> {
+    const found = findInRole(this.#mainServices.inspection, this.#services.names, [], name);
+    try {
+      return new ChildRole(this.#services, name, await Array.fromAsync(found));
+    } catch (error) {
+      if (Object(error).code !== "MESH_UNKNOWN_KIND") throw error;
+    }
+  }
+
   #within<Filter extends AgentFilter | undefined>(filter: Filter): Filter {
     return filter?.within === undefined
       ? filter
@@ -462,10 +504,11 @@ export abstract class MeshFacade {
 
   async restart(address: string, options?: RestartOptions): Promise<RestartResult> {
     const { listeners } = this.#mainServices;
-    const result = await this.#services.actors.restart(
-      this.#named(address),
-      serviceOptions("restart", options),
-    );
+    const known = serviceOptions("restart", options);
+    const role = this.#mayBeExport(address) && (await this.#childRole(address));
+    const result = await (role
+      ? role.restart(known)
+      : this.#services.actors.restart(this.#named(address), known));
     if (result.restarted > 0) listeners.emit("restart", { address, restarted: result.restarted });
     return result;
   }

@@ -18,10 +18,9 @@ import {
   problemOf,
   scopeOf,
 } from "./diagnostics.ts";
+import { MAX_LISTED } from "./heal-results.ts";
 import type { Treated } from "./repair-handler.ts";
 
-/** Maximum findings, and maximum failures, listed in a result. */
-export const MAX_LISTED = 1000;
 /** Time that a worker has to come back, ms. */
 const WORKER_MS = 30_000;
 /** Time that an agent has to answer a probe, ms. */

@@ -1,10 +1,12 @@
 // Each command takes each name of an agent, and those that repair take roles. On real threads.
+
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { COMMANDS } from "../../console/cli/commands.ts";
 import { actOf } from "../../console/command/operator-acts.ts";
 import { commandLine, newDirectory, openMesh } from "../support/embedded.ts";
 import { agentModule, call, until } from "../support/mesh.ts";
+import { expectEachUse, USES } from "../support/name-commands.ts";
 import { projectWith } from "../support/project.ts";
 
 const agent = agentModule("depot");
@@ -69,6 +71,68 @@ test.each([
   }
   expect((await run(`logs ${name}`)).text).toContain("unreadable reading");
   expect((await json(`trace ${name}`)).hops).toMatchObject([{ from: "outside" }]);
+});
+
+test("the table of uses has each parameter that takes an agent", () => {
+  const all = COMMANDS.filter(({ needs }) => needs === "mesh").flatMap(({ name, parameters }) =>
+    Object.entries(parameters)
+      .filter(([, { complete }]) => complete === "address" || complete === "worker")
+      .map(([field]) => `${name} ${field}`),
+  );
+  // That of what-if takes only a worker or a sector.
+  expect([...Object.keys(USES), "what-if kill"].sort()).toEqual(all.sort());
+});
+
+test.each([
+  [MEMBER, "fixed"],
+  ["sensor-SN7", "fixed"],
+  ["sector-1/cluster-1/agent-2", "fixed"],
+  [CHILD, "child"],
+  ["sector-1/cluster-1/agent-1/P1", "child"],
+  ["meter:m1", "named"],
+  ["sensor", "role"],
+  ["probe", "export"],
+] as const)(
+  "each command takes %s, or says why not",
+  async (name, sort) => {
+    const { dataDir, run } = await depots({
+      kinds: new URL("../agents/meter-kinds.mjs", import.meta.url),
+    });
+    await run("keys init");
+    await expectEachUse(dataDir, name, sort);
+  },
+  120_000,
+);
+
+test("keys takes the names of a tree while the mesh is stopped", async () => {
+  const { mesh, dataDir, run, json } = await depots();
+  await run("keys init");
+  await mesh.stop();
+  expect(await json("keys revoke sensor-SN7")).toMatchObject({ scope: MEMBER, agents: 1 });
+  expect((await json(`keys list ${MEMBER}`)).identities).toMatchObject([
+    { address: MEMBER, state: "revoked" },
+  ]);
+  expect((await json("keys rotate depot-oslo")).staying.by).toEqual([MEMBER]);
+  expect((await run("keys revoke sensor")).text).toContain(
+    `one agent of the role sensor: ${MEMBER}`,
+  );
+  expect((await run(`keys revoke ${CHILD}`)).text).toContain("a child has no signing identity");
+  const again = await openMesh({ agent, tree, dataDir, workers: 2, trust: "all" });
+  expect(again.route.revoked()).toEqual([MEMBER]);
+});
+
+test("repairs take the export that children run", async () => {
+  const { mesh, json } = await depots({ supervision: { intensity: { maxRestarts: 0 } } });
+  for (const name of [CHILD, MEMBER]) await crash(mesh, name);
+  expect(await json("agents probe --down")).toMatchObject([{ childOf: "depot-oslo/site" }]);
+  expect(await json("heal probe")).toMatchObject({ target: "probe", replaced: 1, healthy: true });
+  expect(mesh.status().agents.quarantined).toBe(1);
+  expect(await call(mesh, CHILD, 1)).toBe(1);
+  expect(await json("restart probe")).toMatchObject({ restarted: 8 });
+  await mesh.freeze(CHILD);
+  expect(await json("freeze probe")).toMatchObject({ scope: "probe", agents: 7 });
+  expect(await json("thaw probe")).toMatchObject({ agents: 8, still: [] });
+  expect(await call(mesh, CHILD, 1)).toBe(1);
 });
 
 test("keys revoke and rotate take the names of a tree", async () => {

@@ -25,13 +25,13 @@ export async function openMesh(options) {
 
 /** Runs `mesh-30k LINE --data DIR`. `input` is its stdin, and with `isTTY` is typed at a terminal. With `showsProgress`, stderr is one. */
 export async function commandLine(dataDir: string, line: string, options = {}) {
-  const { input = "", isTTY = false, signals = new EventEmitter(), onOutput } = options;
+  const { input = "", isTTY = false, signals = new EventEmitter(), onOutput, onNotice } = options;
   const printed = { stdout: "", stderr: "" };
   const output = (name: keyof typeof printed): Writable =>
     new Writable({
       write(chunk, _encoding, done) {
         printed[name] += chunk;
-        if (name === "stdout") onOutput?.(String(chunk));
+        (name === "stdout" ? onOutput : onNotice)?.(String(chunk));
         done();
       },
     });

@@ -77,10 +77,6 @@ export class FakeLive implements Live {
     }));
   }
 
-  resolveName(name: string): string {
-    return name;
-  }
-
   roleLoads(): ReturnType<Live["roleLoads"]> {
     return [{ group: "line", role: "pump", agents: 2, active: 2, messages: 0, restarts: 0 }];
   }

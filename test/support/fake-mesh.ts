@@ -459,6 +459,10 @@ export class FakeMesh {
     return { quorum, ...made, strategy: options.strategy ?? "wave" };
   }
 
+  async resolveName(name: string): Promise<string> {
+    return name;
+  }
+
   async countUnsaved(): Promise<number> {
     return 0;
   }

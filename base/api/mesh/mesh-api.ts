@@ -181,6 +181,12 @@ export interface Mesh extends AsyncDisposable {
    * that state. Undefined if a worker does not answer within 2 s.
    */
   countUnsaved(address: string): Promise<number | undefined>;
+  /**
+   * The name by which the mesh reports what a numeric address, a member's short name or a child's path stands for. Another
+   * node's child has that node's name first, as in `two/spawned-3`. Any other text stays as it is. Rejects with
+   * UnknownActorError for the path of a child that does not exist, and with MESH_NODE_SILENT if its node does not answer.
+   */
+  resolveName(name: string): Promise<string>;
   agents(filter?: AgentFilter): readonly AgentImpedance[];
   /**
    * Like `agents`, with each agent's health: why it is down, since when, and its last error. On several nodes it also

@@ -21,6 +21,12 @@ export interface ActorAccess extends Pick<Mesh, "tell" | "why" | "restart" | "ki
   ): Promise<Answer | AskGroups>;
 }
 
+/** The names of fixed agents and children, and the states behind them. */
+export interface AgentNames extends Pick<Mesh, "resolveName" | "browse"> {
+  /** What this node calls the child of the fixed agent `ancestor` that the child's own node reports as `address`. */
+  addressOfChild(address: string, ancestor: string): string;
+}
+
 /** Figures and incidents. */
 export interface MeshReports extends Pick<Mesh, "kpis" | "incidents" | "listAgents"> {
   /** The status of the whole mesh, given the status of this node. */
@@ -48,6 +54,7 @@ export interface MeshServices
     | "traces"
   > {
   readonly actors: ActorAccess;
+  readonly names: AgentNames;
   readonly reports: MeshReports;
   readonly freezer: MeshFreezer;
   readonly healer: Pick<Mesh, "heal">;

@@ -49,11 +49,6 @@ export interface Live {
   readonly endedCount: number;
   /** The load of each cluster or sector, vacant ones included, in address order. */
   loads(level: GroupLevel): readonly GroupLoad[];
-  /**
-   * The name by which the mesh reports what a numeric address, a member's short name or a child's path stands for. Any other
-   * text stays as it is. Throws UnknownActorError for the path of a child that does not exist.
-   */
-  resolveName(name: string): string;
   /** The load of each role in each group, in the tree's order; empty without a tree. */
   roleLoads(): readonly RoleLoad[];
   /** What has become of each schedule's occurrences, in the order of `schedules`. */

@@ -5,6 +5,7 @@ import { DEAD_LETTER_REASONS } from "../../../base/api/mesh/dead-letter-reasons.
 import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
 import { defined } from "../../../base/coordination/primitives/values.ts";
 import { briefly, type MeshCommand, meshCommand } from "../../command/command.ts";
+import { NO_EXPORT } from "../../command/name-sorts.ts";
 import {
   addressOption,
   argument,
@@ -77,6 +78,7 @@ export const deadLettersCommand: MeshCommand = meshCommand({
     target: addressOption(
       "an address",
       "filter by target: an address, a name of the tree, or a kind such as lamp:*",
+      NO_EXPORT,
     ),
     all: flagOption("replay or discard every dead letter"),
     limit: countOption(

@@ -4,11 +4,12 @@ import { UnknownActorError } from "../../../base/api/actor/errors.ts";
 import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
 import { keyOfName } from "../../../base/api/named/name.ts";
 import { expectedAgent, isTreeName } from "../../../base/coordination/topology/address.ts";
+import { parseChildAddress } from "../../../base/coordination/topology/child-address.ts";
 import { systemClock } from "../../../base/platform/clock.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { isNameIn } from "../../command/named-call.ts";
 import { addressArgument, flagOption } from "../../command/parameters.ts";
-import { needsTree, text } from "../../command/values.ts";
+import { isChildName, needsTree, text } from "../../command/values.ts";
 import { writtenCommand } from "../../command/written-command.ts";
 import { walkAgentRunbook } from "../../reports/agent-runbook.ts";
 import { type Finding, type Proposal, walkRunbook } from "../../reports/incident-runbook.ts";
@@ -48,6 +49,8 @@ export interface IncidentReport {
 }
 
 const SECTOR = /^sector-\d+$/;
+/** In a tree, the numeric address of a cluster or an agent stands for its name. */
+const NUMERIC = /^sector-\d+\/cluster-\d+(?:\/agent-\d+)?$/;
 
 /** `incident TARGET [--yes]`. */
 export const incidentCommand: MeshCommand = meshCommand({
@@ -59,7 +62,7 @@ export const incidentCommand: MeshCommand = meshCommand({
   parameters: {
     target: addressArgument(
       text("an address such as sector-12 or service:auth"),
-      "the sector, a name of the tree, or a named agent, device or service",
+      "the sector, a name of the tree, a child, or a named agent, device or service",
     ),
     yes: flagOption("also run the steps that change the mesh"),
   },
@@ -67,7 +70,8 @@ export const incidentCommand: MeshCommand = meshCommand({
   changes: ({ yes }) => yes === true,
   check: ({ target }, refuse) => {
     const isOneName = NAME.test(target) && keyOfName(target) !== "*";
-    if (!isOneName && !SECTOR.test(target) && !needsTree(target)) refuse(noTarget(target));
+    const isOfTree = needsTree(target) || NUMERIC.test(target) || isChildName(target);
+    if (!isOneName && !SECTOR.test(target) && !isOfTree) refuse(noTarget(target));
   },
   run: async (
     { mesh, tell, perform, commands, signal },
@@ -118,8 +122,8 @@ export const incidentCommand: MeshCommand = meshCommand({
 function runbookOf(mesh: Mesh, target: string): typeof walkRunbook {
   const { topology } = mesh;
   if (isNameIn(mesh, target)) return walkAgentRunbook;
-  if (isTreeName(topology, target)) return walkTreeRunbook;
-  if (!needsTree(target)) return walkRunbook;
+  if (isTreeName(topology, target) || parseChildAddress(target)) return walkTreeRunbook;
+  if (SECTOR.test(target)) return walkRunbook;
   if (topology.tree === undefined) throw usageError("incident", noTarget(target));
   throw new UnknownActorError(target, expectedAgent(topology, target));
 }

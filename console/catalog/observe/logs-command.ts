@@ -7,6 +7,7 @@ import { namesOfMember } from "../../../base/coordination/topology/live-names.ts
 import { systemClock } from "../../../base/platform/clock.ts";
 import { RECENT_LINES } from "../../../base/platform/logging/recent-log.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { ON_OWN_NODE } from "../../command/name-sorts.ts";
 import {
   addressArgument,
   choiceOption,
@@ -40,6 +41,7 @@ export const logsCommand: MeshCommand = meshCommand({
     about: addressArgument(
       text("an address or a worker such as worker-1").optional(),
       "only lines that name this agent, cluster, group, role, sector or worker",
+      ON_OWN_NODE,
     ),
     level: choiceOption("level", LEVELS, `only this level and above: ${LEVELS.join(", ")}`),
     since: durationOption(1, 366 * DAY_MS, "only lines newer than this, such as 5m"),

@@ -22,6 +22,8 @@ import { escapeControls } from "../../terminal/text-width.ts";
 
 const DEFAULT_LIMIT = 200;
 
+const NO_OUTAGES = "only services have outages; `inspect` shows its failures";
+
 /** `outages` as JSON prints it. */
 interface OutagesReport {
   /** Newest first. */
@@ -41,6 +43,7 @@ export const outagesCommand: MeshCommand = meshCommand({
     name: addressArgument(
       text("a service such as service:auth").optional(),
       "a service such as service:auth or just auth, or a kind such as service:* (default: all)",
+      { fixed: NO_OUTAGES, child: NO_OUTAGES },
     ),
     since: durationOption(1, 366 * DAY_MS, "only outages within this time, such as 12h"),
     limit: countOption(1, 100_000, `maximum number of outages to list (default: ${DEFAULT_LIMIT})`),

@@ -1,8 +1,10 @@
 /** `runs`: lists, shows, cancels and replays the runs of named agents. */
+
 import { MeshError } from "../../../base/api/actor/errors.ts";
 import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
 import type { RunDetails, RunEntry, RunSummary, Runs } from "../../../base/api/named/runs.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { onlyNamed } from "../../command/name-sorts.ts";
 import {
   addressArgument,
   choiceArgument,
@@ -40,7 +42,11 @@ export const runsCommand: MeshCommand = meshCommand({
     "A second cancel interrupts it again if it is still open, and deletes it if it has failed. A replay skips what is final in the history.",
   parameters: {
     action: choiceArgument(ACTIONS, "list (default), show, cancel or replay"),
-    agent: addressArgument(text("kind:key").optional(), "a named agent, or for list a kind"),
+    agent: addressArgument(
+      text("kind:key").optional(),
+      "a named agent, or for list a kind",
+      onlyNamed("only named agents have runs; `why` and `trace` show what other agents do"),
+    ),
     id: textArgument("the id of a run", "one of its runs"),
     status: choiceOption("status", STATUSES, `filter by status: ${STATUSES.join(", ")}`),
     limit: countOption(1, 10_000, "maximum number of runs to list (default: 100)"),

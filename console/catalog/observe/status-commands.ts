@@ -135,6 +135,10 @@ export const topCommand: MeshCommand = meshCommand({
     within: addressOption(
       "an address such as sector-7 or sector-7/cluster-4",
       "only this sector, cluster or kind (lamp:*)",
+      {
+        remoteChild:
+          "top measures the children of this node only; use agents with its name, or run top there",
+      },
     ),
     limit: countOption(1, 1_000, "lines to list (default: what fits on the screen)"),
   },

@@ -3,6 +3,7 @@
 import type { Hop, OperationTrace, Trace } from "../../../base/api/services/trace-api.ts";
 import { defined } from "../../../base/coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { NO_CHILD, NO_ROLE } from "../../command/name-sorts.ts";
 import { addressArgument, addressOption, countOption } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
 import { renderOperationTrace } from "../../reports/trace-page.ts";
@@ -35,6 +36,7 @@ export const traceCommand: MeshCommand = meshCommand({
     target: addressArgument(
       text("an address, or the id of a message or an operation"),
       "an agent, a message such as sector-1/cluster-1/agent-1#4711, an operation's id, or last",
+      NO_ROLE,
     ),
     limit: countOption(
       1,
@@ -44,6 +46,7 @@ export const traceCommand: MeshCommand = meshCommand({
     within: addressOption(
       "the address of a sector, a cluster or an agent",
       "for an operation: only paths to this sector, cluster or agent",
+      NO_CHILD,
     ),
   },
   examples: [

@@ -13,6 +13,7 @@ import {
   withoutTreeName,
 } from "../../../base/coordination/topology/address.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { NO_ROLE } from "../../command/name-sorts.ts";
 import { addressArgument } from "../../command/parameters.ts";
 import { addresses } from "../../command/values.ts";
 import { freezesOf, frozenLine } from "../../reports/barriers.ts";
@@ -71,6 +72,7 @@ export const whyCommand: MeshCommand = meshCommand({
     agents: addressArgument(
       addresses(MAX_AGENTS).optional(),
       "addresses such as sector-7/cluster-4/agent-12 or lamp:porch, separated by commas (default: those that are stuck)",
+      NO_ROLE,
     ),
   },
   examples: ["why", "why sector-7/cluster-4/agent-12", "why lamp:porch"],

@@ -18,6 +18,8 @@ interface Outcome {
   readonly before?: CircuitStatus;
 }
 
+const NO_CIRCUIT = "it has no circuit breaker; name a cluster, or use route avoid";
+
 /** `circuits [list|show TARGET|trip TARGET|reset TARGET]`. */
 export const circuitsCommand: MeshCommand = meshCommand({
   name: "circuits",
@@ -31,6 +33,7 @@ export const circuitsCommand: MeshCommand = meshCommand({
     target: addressArgument(
       text("an address such as sector-7, sector-7/cluster-4 or service:auth").optional(),
       "a cluster, a sector, the orchestrator or a name",
+      { child: NO_CIRCUIT, role: NO_CIRCUIT },
     ),
     reason: textOption("text", "a reason", "reason for tripping it"),
   },

@@ -32,10 +32,13 @@ export const freezeCommand: MeshCommand = meshCommand({
     "memory only, and operations skip it. Exit code 1 if a worker did not pause in time; the output names it, " +
     "and it pauses as soon as it can. Over HTTP and MCP, --to can only name a new file under frozen/.",
   parameters: {
-    scope: scopeArgument(
-      text("`all` or an address").optional(),
-      "all (default), or a sector, a cluster, a role, or an agent such as service:auth",
-    ),
+    scope: {
+      ...scopeArgument(
+        text("`all` or an address").optional(),
+        "all (default), or a sector, a cluster, a role, or an agent such as service:auth",
+      ),
+      takesExport: true,
+    },
     to: {
       schema: text("the path of a file").optional(),
       help: "save the state to this file (relative to the mesh's working directory)",
@@ -119,10 +122,13 @@ export const thawCommand: MeshCommand = meshCommand({
   help: "Resume everything that is frozen, or one part.",
   details: "To resume from the file of a frozen mesh, use start --thaw FILE.",
   parameters: {
-    scope: scopeArgument(
-      text("`all` or an address").optional(),
-      "all (default), or a part that was frozen separately",
-    ),
+    scope: {
+      ...scopeArgument(
+        text("`all` or an address").optional(),
+        "all (default), or a part that was frozen separately",
+      ),
+      takesExport: true,
+    },
   },
   examples: ["thaw", "thaw sector-7"],
   changes: true,

@@ -3,6 +3,7 @@
 import type { Reassignment, ReassignResult } from "../../../base/api/mesh/task-api.ts";
 import { defined } from "../../../base/coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { NO_ROLE, ON_OWN_NODE } from "../../command/name-sorts.ts";
 import { addressArgument, durationOption } from "../../command/parameters.ts";
 import { addresses } from "../../command/values.ts";
 import { DAY_MS, formatNumber } from "../../terminal/format.ts";
@@ -25,6 +26,7 @@ export const reassignCommand: MeshCommand = meshCommand({
     agents: addressArgument(
       addresses(MAX_AGENTS),
       "addresses such as sector-7/cluster-4/agent-12 or service:auth, separated by commas",
+      { ...NO_ROLE, ...ON_OWN_NODE },
     ),
     timeout: durationOption(1, DAY_MS, "how long to wait for the tasks (default: 60s)"),
   },

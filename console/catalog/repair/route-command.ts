@@ -6,6 +6,7 @@ import { kindOfName } from "../../../base/api/named/name.ts";
 import { defined } from "../../../base/coordination/primitives/values.ts";
 import { withTreeName } from "../../../base/coordination/topology/address.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { NO_EXPORT } from "../../command/name-sorts.ts";
 import { choiceArgument, option, scopeArgument, textOption } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
 import { type Barrier, barrierLines, barriersOf } from "../../reports/barriers.ts";
@@ -53,6 +54,7 @@ export const routeCommand: MeshCommand = meshCommand({
     target: scopeArgument(
       text("an address or an impedance class").optional(),
       "an address, a role, a name such as service:auth, a kind such as service:*, or an impedance class",
+      NO_EXPORT,
     ),
     capability: textOption(
       "name",

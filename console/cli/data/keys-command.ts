@@ -1,9 +1,10 @@
 /** `keys`: creates, lists, renews and revokes the identities of a mesh. */
 
-import { MeshError } from "../../../base/api/actor/errors.ts";
+import { MeshError, UnknownActorError } from "../../../base/api/actor/errors.ts";
 import {
   addressOf,
   agentsInScope,
+  expectedAgent,
   withoutTreeName,
   withTreeName,
 } from "../../../base/coordination/topology/address.ts";
@@ -20,13 +21,14 @@ import {
   type MeshCommand,
   meshCommand,
 } from "../../command/command.ts";
+import { NO_IDENTITY } from "../../command/name-sorts.ts";
 import {
   addressArgument,
   choiceArgument,
   countOption,
   flagOption,
 } from "../../command/parameters.ts";
-import { needsTree, text } from "../../command/values.ts";
+import { isChildName, needsTree, text } from "../../command/values.ts";
 import { usageError } from "../../terminal/exit.ts";
 import { formatCount, formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
@@ -89,6 +91,7 @@ const PARAMETERS = {
   scope: addressArgument(
     text("`all` or an address").optional(),
     "all (default, except for revoke), or a sector, cluster or agent",
+    NO_IDENTITY,
   ),
   sectors: countOption(1, 65_536, "init without a mesh: sectors (default: 100)"),
   clusters: countOption(1, 65_536, "init without a mesh: clusters per sector (default: 10)"),
@@ -147,7 +150,19 @@ export const keysCommand: MeshCommand = meshCommand({
     const met = args.action === "revoke" && outcome.dryRun && operationsMet(mesh, [outcome.scope]);
     return { ...outcome, unused: !isUsed && outcome.meshId !== null, ...met };
   },
-  withoutMesh: (dataDir, args, asker) => act(dataDir, args, asker),
+  withoutMesh: async (dataDir, args, asker) => {
+    const { scope = "all" } = args;
+    if (isChildName(scope)) throw usageError("keys", `scope: ${NO_IDENTITY.child}`, "scope");
+    if (scope === "all" || !needsTree(scope)) return act(dataDir, args, asker);
+    const { storedTopology } = await import("./stored-topology.ts");
+    const stored = await storedTopology(dataDir);
+    return act(
+      dataDir,
+      { ...args, scope: stored ? withTreeName(stored, scope) : scope },
+      asker,
+      stored,
+    );
+  },
   render: renderOutcome,
 });
 
@@ -155,14 +170,14 @@ async function act(
   dataDir: string,
   given: Given,
   { env, tell }: Asker,
-  running?: Topology,
+  mesh?: Topology,
 ): Promise<Outcome> {
   const { action = "list", dryRun = false, scope = "all" } = given;
   const asked = { action, dryRun, folder: keyPaths(dataDir).folder, scope };
   const progress: KeyProgress = (made, total) =>
     tell?.(`${formatNumber(made)} of ${formatNumber(total)} identities`);
   if (action === "init") {
-    const shape = running ?? shapeOfNext(dataDir, given);
+    const shape = mesh ?? shapeOfNext(dataDir, given);
     const topology = keyedTopology(shape);
     if (dryRun) return withoutKeys(asked, topology);
     const store = await KeyStore.init(dataDir, shape, env, progress);
@@ -172,8 +187,8 @@ async function act(
   if (action === "list" && !hasKeys(dataDir)) return withoutKeys(asked, { sectors: 0, agents: 0 });
   const store = KeyStore.open(dataDir, env);
   const topology = keyedTopology(store.identities.shape);
-  const rows = rowsOf(topology, scope, running);
-  const named = (address: string): string => (running ? withTreeName(running, address) : address);
+  const rows = rowsOf(topology, scope, mesh);
+  const named = (address: string): string => (mesh ? withTreeName(mesh, address) : address);
   const { agents, by } = action === "rotate" ? store.staying(rows) : NOBODY;
   const staying = { agents, by: by.map((revoked) => named(scopeOf(topology, revoked))) };
   if (action === "rotate" && !dryRun) await store.rotate(rows, progress);
@@ -199,13 +214,16 @@ export function keyedTopology(size: StartingSize): Topology {
   return createTopology({ sectors, clustersPerSector, agentsPerCluster, spawnCapacity: 0 });
 }
 
-/** The rows of the agents that a scope names. The keys know only rows, so a name of the tree needs the `running` mesh. */
-function rowsOf(topology: Topology, scope: string, running?: Topology): IndexRange {
-  const rows = agentsInScope(topology, running ? withoutTreeName(running, scope) : scope);
+/** The rows of the agents that a scope names. The keys know only rows, so a name of the tree needs the topology of the `mesh`. */
+function rowsOf(topology: Topology, scope: string, mesh?: Topology): IndexRange {
+  const rows = agentsInScope(topology, mesh ? withoutTreeName(mesh, scope) : scope);
   if (rows !== undefined) return rows;
+  if (mesh?.tree !== undefined && needsTree(scope))
+    throw new UnknownActorError(scope, `a cluster, or ${expectedAgent(mesh, scope)}`);
   const size = `${topology.sectors} × ${topology.clustersPerSector} × ${topology.agentsPerCluster}`;
   const expected = `expected all, or a sector, cluster or agent of ${size}`;
-  const advice = running || !needsTree(scope) ? "" : "; a name of a tree needs a running mesh";
+  const advice =
+    mesh || !needsTree(scope) ? "" : "; a name of a tree needs a mesh that has run here";
   throw usageError("keys", `scope: ${expected}, got ${JSON.stringify(scope)}${advice}`, "scope");
 }
 

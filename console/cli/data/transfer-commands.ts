@@ -20,6 +20,7 @@ import {
 } from "../../command/command.ts";
 import { STANDARD_STREAM } from "../../command/file-streams.ts";
 import type { CommandStreams } from "../../command/mesh-connection.ts";
+import { onlyNamed } from "../../command/name-sorts.ts";
 import {
   addressArgument,
   argument,
@@ -138,6 +139,7 @@ export const exportCommand: MeshCommand = dataCommand({
     selection: addressArgument(
       text("a kind, or kind:key").optional(),
       "a kind, or one agent (default: all)",
+      onlyNamed("only named agents are exported; `backup` saves the states of all others"),
     ),
     where: WHERE,
     to: {
@@ -258,7 +260,11 @@ export const destroyCommand: MeshCommand = dataCommand({
   help: "Delete named agents permanently, with their states, tables, schedules and dead letters.",
   details: `Asks first, unless --yes is given. There is no undo. If some agents cannot be deleted, or tested against --where, it deletes the others, names those and exits with 1. The bytes stay in the data directory's files until compact. ${WORKS_STOPPED}`,
   parameters: {
-    selection: addressArgument(text("a kind, or kind:key"), "one agent, or a kind"),
+    selection: addressArgument(
+      text("a kind, or kind:key"),
+      "one agent, or a kind",
+      onlyNamed("only named agents are destroyed; use restart --reset, or remove for a member"),
+    ),
     where: WHERE,
     yes: flagOption("do not ask"),
     dryRun: flagOption("count the agents without changing anything"),

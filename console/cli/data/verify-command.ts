@@ -20,6 +20,7 @@ import {
   meshCommand,
 } from "../../command/command.ts";
 import { dataFolder } from "../../command/front-end.ts";
+import { NO_IDENTITY } from "../../command/name-sorts.ts";
 import {
   addressArgument,
   argument,
@@ -52,7 +53,11 @@ export const evidenceCommand: MeshCommand = meshCommand({
     "own identity vouches for the message; otherwise its thread does. Exit code 1 if no such message came in " +
     "time.",
   parameters: {
-    address: addressArgument(text("the address of an agent"), "the sending or receiving agent"),
+    address: addressArgument(
+      text("the address of an agent"),
+      "the sending or receiving agent",
+      NO_IDENTITY,
+    ),
     within: durationOption(1, HOUR_MS, `how long to wait (default: ${WITHIN_MS / 1_000}s)`),
   },
   examples: ["evidence sector-7/cluster-4/agent-12 --within 1m"],

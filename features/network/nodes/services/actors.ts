@@ -1,4 +1,3 @@
-import { homeOfChildPath } from "../../../../actors/cell/child-paths.ts";
 import { incidentsBelow } from "../../../../actors/inspection/incidents.ts";
 import { MeshError } from "../../../../base/api/actor/errors.ts";
 import { WaitingReceipt } from "../../../../base/api/actor/receipt.ts";
@@ -8,10 +7,12 @@ import type { ActorAccess } from "../../../../base/api/mesh/mesh-services.ts";
 import { keyOfName } from "../../../../base/api/named/name.ts";
 import type { RestartOptions, RestartResult } from "../../../../base/api/services/restart-api.ts";
 import type { Roles } from "../../../../base/api/services/roles-api.ts";
+import { childAddressOn } from "../../../../base/coordination/topology/child-address.ts";
 import type { Gossip } from "../gateway/gossip.ts";
 import type { Result } from "./calls.ts";
 import type { LocalServices } from "./local-services.ts";
 import type { NodeClient } from "./node-client.ts";
+import { type RemoteActor, remoteChildAt, remoteChildNamed } from "./remote-children.ts";
 
 /** Default ask timeout, and the extra time allowed for the call to a child's node, ms. */
 const ASK_MS = 5_000;
@@ -19,11 +20,8 @@ const GRACE_MS = 1_000;
 /** Timeout for a remote inspection, ms. A node answers within two seconds even if the agent's worker hangs. */
 const INSPECT_MS = 3_000;
 
-/** The addresses of a child and of a worker, as seen from another node. */
-const REMOTE_CHILD = /^([^/:]+)\/(spawned-\d+(?:\/[^/:]+)?)$/;
+/** The address of a worker, as seen from another node. */
 const REMOTE_WORKER = /^([^/:]+)\/(worker-\d+)$/;
-
-type RemoteActor = { readonly node: string; readonly address: string };
 
 /**
  * Reaches actors and workers on any node.
@@ -62,18 +60,9 @@ export function distributedActors(
    * local.
    */
   function remoteActor(address: string): RemoteActor | undefined {
-    if (!address.includes(":") && homeOfChildPath(admin.topology, address) < 0)
-      return remoteChild(address);
-    const node =
-      address.includes(":") && keyOfName(address) === "*" ? undefined : nodes.remoteHostOf(address);
+    if (!address.includes(":")) return remoteChildNamed(nodes, admin.topology, address);
+    const node = keyOfName(address) === "*" ? undefined : nodes.remoteHostOf(address);
     return node === undefined ? undefined : { node, address };
-  }
-
-  /** Splits an address such as `two/spawned-3`; undefined unless the target is a child on another node. */
-  function remoteChild(target: unknown): RemoteActor | undefined {
-    const match = typeof target === "string" ? REMOTE_CHILD.exec(target) : null;
-    if (match === null || match[1] === nodes.name) return undefined;
-    return { node: match[1], address: match[2] };
   }
 
   function restartOn(
@@ -87,7 +76,7 @@ export function distributedActors(
   return {
     ask(target, message, options) {
       options?.signal?.throwIfAborted();
-      const child = remoteChild(target);
+      const child = remoteChildAt(nodes, target);
       if (child === undefined) return actors.ask(target, message, options);
       const { signal: _, ...rest } = options ?? {};
       const timeoutMs = (rest.timeoutMs ?? ASK_MS) + GRACE_MS;
@@ -101,7 +90,7 @@ export function distributedActors(
     },
 
     tell(target, message, options) {
-      const child = remoteChild(target);
+      const child = remoteChildAt(nodes, target);
       if (child === undefined) return actors.tell(target, message, options);
       const receipt = new WaitingReceipt();
       nodes.ask(child.node, "child.tell", [child.address, message, options ?? {}]).then(
@@ -141,7 +130,7 @@ export function distributedActors(
       const child = remoteActor(address);
       if (child !== undefined) {
         const inspection = await nodes.ask(child.node, "child.inspect", [child.address]);
-        return { ...inspection, worker: `${child.node}/${inspection.worker}` };
+        return seenFromHere(child.node, inspection);
       }
       const host = nodes.remoteHostOf(address);
       if (host === undefined && address !== "orchestrator") return actors.inspect(address);
@@ -173,7 +162,7 @@ export function distributedActors(
     },
 
     async why(given) {
-      const child = remoteChild(given);
+      const child = remoteChildNamed(nodes, admin.topology, given);
       const address = child?.address ?? given;
       const host = child?.node ?? nodes.remoteHostOf(address);
       if (host === undefined) return actors.why(address);
@@ -181,7 +170,7 @@ export function distributedActors(
       // Do not fall back to local data for a named agent. Gossip carries no agent names, so this node would wrongly
       // report the agent as unloaded or missing.
       const remote = await (address.includes(":") || child ? asked : asked.catch(ifSilent));
-      return remote ? { ...remote, worker: `${host}/${remote.worker}` } : actors.why(address);
+      return remote ? seenFromHere(host, remote) : actors.why(address);
     },
   };
 }
@@ -201,6 +190,15 @@ export function localRoles(roles: Roles, nodes: NodeClient): Roles {
     coordinator: (address) => roles.coordinator(checked(address)),
     giveUp: (cluster) => roles.giveUp(cluster),
   };
+}
+
+/** Another node's report, with its worker and its child as this node names them. */
+function seenFromHere<Report extends { readonly address: string; readonly worker: string }>(
+  node: string,
+  report: Report,
+): Report {
+  const { address, worker } = report;
+  return { ...report, address: childAddressOn(node, address), worker: `${node}/${worker}` };
 }
 
 /** Turns a node's silence into `undefined`, and rethrows any other error. */

@@ -3,12 +3,17 @@ import type { AgentListFilter, ListedAgent } from "../../../../base/api/mesh/ins
 import type { Mesh } from "../../../../base/api/mesh/mesh-api.ts";
 import { severityOf } from "../../../../base/coordination/registry/agent-health.ts";
 import { totalDelayMs } from "../../../../base/coordination/registry/agent-impedance.ts";
+import {
+  childAddressOn,
+  parseChildAddress,
+} from "../../../../base/coordination/topology/child-address.ts";
 import { wallNowMs } from "../../../../base/platform/clock.ts";
 import { withinMs } from "../../../../base/platform/promises.ts";
 import type { Scheduler } from "../../../../base/platform/scheduler.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { LocalServices } from "./local-services.ts";
 import { answered, type NodeClient } from "./node-client.ts";
+import { remoteChildNamed } from "./remote-children.ts";
 
 /** How long a list waits for another node, ms. After that, it shows that node's agents as they were last gossiped. */
 const LIST_MS = 1_000;
@@ -18,7 +23,7 @@ const LIST_MS = 1_000;
  * and for `worst`, `remote` or `restarts` all its agents. Other rows are this node's, which include the latency to their node.
  */
 export function distributedAgentList(
-  { agentRows, ensureServiceRows }: LocalServices,
+  { agentRows, ensureServiceRows, names }: LocalServices,
   nodes: NodeClient,
   endpoint: NodeEndpoint,
   { clock, later }: { readonly clock: Clock; readonly later: Scheduler },
@@ -36,6 +41,8 @@ export function distributedAgentList(
   }
 
   nodes.handle({
+    "child.list": async (filter, name) =>
+      agentRows.list({ ...filter, within: await names.resolveName(name) }),
     async "agents.list"(filter) {
       await ensureServiceRows();
       return agentRows.list(filter, (sector, isNamed) => {
@@ -45,6 +52,14 @@ export function distributedAgentList(
   });
 
   return async function listAgents(filter = {}): Promise<readonly ListedAgent[]> {
+    const { within = "" } = filter;
+    const child = remoteChildNamed(nodes, endpoint.topology, within);
+    if (child !== undefined) {
+      const rows = await nodes.ask(child.node, "child.list", [filter, child.address]);
+      return rows.map((row) => ofNode(child.node, row));
+    }
+    // The other nodes would take a child's address for one of their own.
+    if (parseChildAddress(within) !== undefined) return agentRows.list(filter);
     if (!isListedByHost(filter, agentRows.hasNamed) && filter.children !== true)
       return agentRows.list(filter);
     const wasMoving = isAnyMoving();
@@ -72,9 +87,8 @@ export function distributedAgentList(
   };
 }
 
-/** Children are numbered per node, so another node's have its name first. */
 function ofNode(node: string, row: ListedAgent): ListedAgent {
-  return row.childOf === undefined ? row : { ...row, agentId: `${node}/${row.agentId}` };
+  return row.childOf === undefined ? row : { ...row, agentId: childAddressOn(node, row.agentId) };
 }
 
 /** The order of a list, highest first. */

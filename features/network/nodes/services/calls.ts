@@ -94,6 +94,9 @@ export interface Calls {
     options: TellOptions,
   ): Exclude<ReceiptStatus, "waiting">;
   "child.inspect"(address: string): ReturnType<Mesh["inspect"]>;
+  "child.list"(filter: AgentListFilter, name: string): readonly ListedAgent[];
+  "child.resolve": Mesh["resolveName"];
+  "child.browse": Mesh["browse"];
   "child.restart": Mesh["restart"];
   "child.kill": Mesh["kill"];
 
@@ -132,8 +135,8 @@ export interface Calls {
   "freeze.cut"(): { readonly bytes: number; readonly sectors: readonly number[] };
   "freeze.piece"(from: number): Uint8Array;
   "freeze.may-thaw"(): void;
-  "freeze.part": Mesh["freeze"];
-  "freeze.thaw-part": Mesh["thaw"];
+  "freeze.part"(scope: string, options: FreezeOptions): FreezeResult;
+  "freeze.thaw-part"(scope: string): ThawResult;
   "freeze.role"(scope: string, options: FreezeOptions): FreezeResult | null;
   "freeze.thaw-role"(scope: string): ThawResult | null;
   "freeze.thaw-parts"(): ThawResult;

@@ -8,6 +8,10 @@ import {
 } from "../../../../actors/inspection/replay-all.ts";
 import { MeshError } from "../../../../base/api/actor/errors.ts";
 import type { DeadLetters } from "../../../../base/api/mesh/dead-letter-api.ts";
+import {
+  childAddressOn,
+  parseChildAddress,
+} from "../../../../base/coordination/topology/child-address.ts";
 import { realPause } from "../../../../base/platform/scheduler.ts";
 import type { MessageName } from "../../../../mailbox/journal-entry.ts";
 import type { NamedClient } from "../../../named/client.ts";
@@ -72,11 +76,19 @@ export function distributedDeadLetters(
     }
   }
 
+  /** A filter as one node has to apply it; undefined if its target is a child of another node. */
+  function filterOn(node: string, filter: LetterFilter): LetterFilter | undefined {
+    const child = parseChildAddress(filter.target ?? "");
+    if (child === undefined) return filter;
+    return (child.node ?? nodes.name) === node ? { ...filter, target: child.address } : undefined;
+  }
+
   /** Gossip is late and has only the newest letters. It stands in for a node that is silent. */
   async function matchAll(filter: LetterFilter, only: string | undefined): Promise<LetterRef[]> {
     let found: LetterRef[] = [...letters.list({ ...filter, limit: Number.MAX_SAFE_INTEGER })];
     const update = async (node: string): Promise<void> => {
-      const exact = await matchOn(node, filter);
+      const own = filterOn(node, filter);
+      const exact = own === undefined ? [] : await matchOn(node, own);
       found = found.filter((letter) => letter.node !== node).concat(exact);
     };
     const unlessSilent = (error: MeshError): void => {
@@ -94,6 +106,10 @@ export function distributedDeadLetters(
       const own = local.list(options).map((letter) => ({ ...letter, node }));
       const others = gossip
         .letters()
+        .map((letter) => ({
+          ...letter,
+          target: childAddressOn(letter.node as string, letter.target),
+        }))
         .filter((letter) => reason === undefined || letter.reason === reason)
         .filter((letter) => target === undefined || local.isFor(letter, target));
       return [...own, ...others].sort((one, other) => other.atMs - one.atMs).slice(0, limit);
@@ -127,7 +143,11 @@ export function distributedDeadLetters(
     },
     async discard(given) {
       checkDiscardFilter(given);
-      const { node, ...rest } = given;
+      const child = parseChildAddress(given.target ?? "");
+      const { node, ...rest } =
+        child === undefined
+          ? given
+          : { ...given, target: child.address, node: child.node ?? given.node ?? nodes.name };
       const filter = (rest.id ?? rest.reason ?? rest.target) === undefined ? { all: true } : rest;
       const isOneNode = node !== undefined || rest.id !== undefined;
       const asked = isOneNode ? [node] : [nodes.name, ...nodes.others];

@@ -18,6 +18,7 @@ import { openHandover } from "./handover.ts";
 import { distributedHealer } from "./healer.ts";
 import { type DistributedInbox, distributedInbox } from "./inbox.ts";
 import type { LocalServices } from "./local-services.ts";
+import { distributedNames } from "./names.ts";
 import { NodeClient } from "./node-client.ts";
 import { DistributedOpenOperations } from "./open-operations.ts";
 import { type OperationTakeovers, operationTakeovers } from "./operation-takeovers.ts";
@@ -36,7 +37,7 @@ const REPLAY_MS = 60_000;
 
 /** Dependencies of {@link distributedServices}. */
 export interface DistributedPorts
-  extends Omit<DistributedFreezerPorts, "freezer" | "nodes">,
+  extends Omit<DistributedFreezerPorts, "freezer" | "names" | "nodes">,
     Pick<GossipPorts, "origin" | "clock"> {
   readonly local: LocalServices;
 }
@@ -96,7 +97,7 @@ export function distributedServices(ports: DistributedPorts): DistributedService
     quarantine: distributedQuarantine(local.quarantine, nodes),
     inbox: distributedInbox(local.inbox, nodes, later),
     scale: distributedScale(local.scale, nodes, endpoint.topology, publishHandover),
-    freezer: distributedFreezer({ ...ports, freezer: local.freezer, nodes }),
+    freezer: distributedFreezer({ ...ports, freezer: local.freezer, names: local.names, nodes }),
     circuits: distributedCircuits(local.circuits, nodes, gossip),
     threats: distributedThreats(local.threats, nodes, gossip),
     route: distributedRoutes(local.route, nodes, log),
@@ -105,6 +106,7 @@ export function distributedServices(ports: DistributedPorts): DistributedService
     traces: distributedTraces(local, nodes, endpoint.gateway.inbound),
     tasks: distributedTasks(local.tasks, nodes, endpoint.gateway),
     actors: distributedActors(local, nodes, gossip),
+    names: distributedNames(local, nodes),
     roles: localRoles(local.roles, nodes),
     healer: distributedHealer(local.healer, nodes, endpoint.topology),
     reloads: distributedReloads(local.reloads, nodes, later),

@@ -1,6 +1,6 @@
 import { MeshError } from "../../../../base/api/actor/errors.ts";
 import { type Cut, CutError, checkCoverage, type LiveCut } from "../../../../base/api/mesh/cut.ts";
-import type { MeshFreezer } from "../../../../base/api/mesh/mesh-services.ts";
+import type { AgentNames, MeshFreezer } from "../../../../base/api/mesh/mesh-services.ts";
 import type { SharedConfig } from "../../../../base/api/mesh/node-api.ts";
 import {
   describeLateWorkers,
@@ -11,6 +11,7 @@ import {
 } from "../../../../base/api/services/freeze-api.ts";
 import { errorText } from "../../../../base/coordination/primitives/values.ts";
 import { isTreeSelection } from "../../../../base/coordination/topology/address.ts";
+import { childAddressOn } from "../../../../base/coordination/topology/child-address.ts";
 import { logFailure } from "../../../../base/platform/log-failure.ts";
 import { pauseOn } from "../../../../base/platform/promises.ts";
 import { decodeCut, encodeCut } from "../../../../storage/freeze/cut-codec.ts";
@@ -20,6 +21,7 @@ import { assertNoFrozenParts, type Freezer } from "../../../../storage/freeze/fr
 import { thawedTogether } from "../../../../storage/freeze/paused-parts.ts";
 import type { NodeParts } from "../node-parts.ts";
 import { answered, type NodeClient, type Reply } from "./node-client.ts";
+import { type RemoteActor, remoteChildAt } from "./remote-children.ts";
 import { roleFreezes } from "./role-freezes.ts";
 
 const ALL = "all";
@@ -41,6 +43,8 @@ type JoinedCut = Omit<LiveCut, "stoodMs">;
 /** Dependencies of {@link distributedFreezer}. */
 export interface DistributedFreezerPorts extends NodeParts<"endpoint" | "later" | "log"> {
   readonly freezer: Freezer;
+  /** The names of this node alone. */
+  readonly names: AgentNames;
   readonly nodes: NodeClient;
   readonly dataDir: string | undefined;
 }
@@ -81,8 +85,8 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
     "freeze.piece": (from) => encodedCut.subarray(from, from + nodes.pieceBytes),
     "freeze.may-thaw": () => freezer.assertCanThaw(),
     // Route again, because the sector may have moved to another node.
-    "freeze.part": (scope, options) => freeze(scope, options),
-    "freeze.thaw-part": (scope) => thaw(scope),
+    "freeze.part": async (scope, options) => freeze(await ports.names.resolveName(scope), options),
+    "freeze.thaw-part": async (scope) => thaw(await ports.names.resolveName(scope)),
     "freeze.thaw-parts": () => freezer.thaw(),
     "freeze.goes": (number) => waitForResume(number),
     "freeze.frozen": () => freezer.frozen,
@@ -121,9 +125,10 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
       await untilNoLiveCut();
       const waitsMs = (options.timeoutMs ?? TIMEOUT_MS) + GRACE_MS;
       if (isTreeSelection(endpoint.topology, scope)) return roles.freeze(scope, options, waitsMs);
-      const host = await hostOf(scope);
-      if (host === undefined) return freezer.freeze(scope, options);
-      return await nodes.ask(host, "freeze.part", [scope, options], waitsMs);
+      const part = await remotePart(scope);
+      if (part === undefined) return freezer.freeze(scope, options);
+      const frozen = await nodes.ask(part.node, "freeze.part", [part.address, options], waitsMs);
+      return { ...frozen, scope: childAddressOn(part.node, frozen.scope) };
     }
     if (typeof options.file === "string") await assertReplaceable(options.file);
     if (isFrozen()) freezer.assertNotFrozen("freeze");
@@ -183,9 +188,10 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
     if (scope !== undefined && scope !== ALL) {
       const waitsMs = TIMEOUT_MS + GRACE_MS;
       if (isTreeSelection(endpoint.topology, scope)) return roles.thaw(scope, waitsMs);
-      const host = await hostOf(scope);
-      if (host === undefined) return freezer.thaw(scope);
-      return await nodes.ask(host, "freeze.thaw-part", [scope], waitsMs);
+      const part = await remotePart(scope);
+      if (part === undefined) return freezer.thaw(scope);
+      const thawed = await nodes.ask(part.node, "freeze.thaw-part", [part.address], waitsMs);
+      return { ...thawed, scope: childAddressOn(part.node, thawed.scope) };
     }
     if (nodes.joined.config.frozen === null) return thawParts();
     await assertCanThaw();
@@ -331,12 +337,13 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
   }
 
   /**
-   * The node that runs a part of the mesh; undefined for this node. Waits while the sector is unhosted or moving, and
+   * Locates a part of the mesh; undefined if it runs on this node. Waits while the sector is unhosted or moving, and
    * rejects with MESH_NODE_SILENT if no node takes it.
    */
-  async function hostOf(scope: string): Promise<string | undefined> {
+  async function remotePart(scope: string): Promise<RemoteActor | undefined> {
     await waitUntil(() => isHosted(scope), TIMEOUT_MS, `no node took over ${scope}`);
-    return nodes.remoteHostOf(scope);
+    const node = nodes.remoteHostOf(scope);
+    return node === undefined ? remoteChildAt(nodes, scope) : { node, address: scope };
   }
 
   /** Whether some node runs the sector of `scope`, as far as this node knows. True for a scope outside any sector. */

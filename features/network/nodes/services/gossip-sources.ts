@@ -2,6 +2,7 @@ import type { NodeCounts } from "../../../../base/api/mesh/node-api.ts";
 import type { OpenOperation } from "../../../../base/api/mesh/operation-api.ts";
 import type { EventBacklog } from "../../../../base/api/services/backlog-api.ts";
 import { defined } from "../../../../base/coordination/primitives/values.ts";
+import { childAddressOn } from "../../../../base/coordination/topology/child-address.ts";
 import { wallOffsetMs } from "../../../../base/platform/clock.ts";
 import { Gossip, type GossipSources, MAX_EVENT_NAME } from "../gateway/gossip.ts";
 import type { NodeParts } from "../node-parts.ts";
@@ -46,7 +47,7 @@ export function openGossip({ local, endpoint, events, clock, name, origin }: Gos
     wallOffsetMs: () => wallOffsetMs(clock),
     name,
     origin,
-    counts: () => countsOf(local),
+    counts: () => countsOf(local, name()),
     incidents,
     letters: deadLetters,
     kpis: (since, max) => scores.changes(since, clock.nowMs(), max),
@@ -56,11 +57,15 @@ export function openGossip({ local, endpoint, events, clock, name, origin }: Gos
   return endpoint.gossip;
 }
 
-function countsOf(local: Sources): NodeCounts {
+function countsOf(local: Sources, node: string): NodeCounts {
   const status = local.status();
   const { open, finished, paused } = local.tasks.own();
   const { heartbeats, messages, lost, restarts, workers } = status;
-  const { children, lastCascadeMs, frozen, threats, events, store } = status;
+  const { children, lastCascadeMs, threats, events, store } = status;
+  const frozen = status.frozen?.map((part) => ({
+    ...part,
+    scope: childAddressOn(node, part.scope),
+  }));
   return {
     heartbeats,
     messages,

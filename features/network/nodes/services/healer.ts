@@ -3,7 +3,7 @@ import type { HealFinding, HealResult } from "../../../../base/api/services/heal
 import { isTreeName, isTreeSelection } from "../../../../base/coordination/topology/address.ts";
 import type { Topology } from "../../../../base/coordination/topology/topology.ts";
 import { WHOLE_MESH } from "../../../../supervisors/healing/diagnostics.ts";
-import { MAX_LISTED } from "../../../../supervisors/healing/healer.ts";
+import { healedTogether } from "../../../../supervisors/healing/heal-results.ts";
 import type { NodeClient } from "./node-client.ts";
 
 /** Timeouts for a node to diagnose, and to repair (which may wait for its workers), ms. */
@@ -59,14 +59,14 @@ export function distributedHealer(
         : [named ?? nodes.remoteHostOf(target) ?? name];
       const plans = await Promise.all(targets.map((node) => healAt(node, target, true)));
       const unhosted = isMeshWide ? unhostedSectors() : [];
-      const planned = merged([...plans, ...unhosted], true);
+      const planned = healedTogether(plans[0].target, [...plans, ...unhosted], true);
       onPlan?.(planned.plan);
       if (dryRun === true) return planned;
       // Skip the repair on a node that failed to return a plan.
       const healed = targets.map((node, i) =>
         plans[i].failed.length > 0 ? plans[i] : healAt(node, target, false),
       );
-      return merged([...(await Promise.all(healed)), ...unhosted], false);
+      return healedTogether(planned.target, [...(await Promise.all(healed)), ...unhosted], false);
     },
   };
 }
@@ -96,26 +96,5 @@ function withNodeName(node: string, result: HealResult): HealResult {
     plan: result.plan.map((finding) => ({ ...finding, subject: named(finding.subject) })),
     workers: result.workers.map(named),
     failed: result.failed.map(({ subject, why }) => ({ subject: named(subject), why })),
-  };
-}
-
-function merged(all: readonly HealResult[], dryRun: boolean): HealResult {
-  const sum = (of: "found" | "restarted" | "replaced"): number =>
-    all.reduce((total, result) => total + result[of], 0);
-  return {
-    target: all[0].target,
-    dryRun,
-    plan: all.flatMap(({ plan }) => plan).slice(0, MAX_LISTED),
-    found: sum("found"),
-    restarted: sum("restarted"),
-    replaced: sum("replaced"),
-    workers: all.flatMap(({ workers }) => workers),
-    contexts: all.flatMap(({ contexts }) => contexts),
-    broughtHome: all.flatMap(({ broughtHome }) => broughtHome),
-    // The global breaker is open on every node, so deduplicate.
-    circuits: [...new Set(all.flatMap(({ circuits }) => circuits))],
-    failed: all.flatMap(({ failed }) => failed).slice(0, MAX_LISTED),
-    healthy: all.every(({ healthy }) => healthy),
-    elapsedMs: Math.max(...all.map(({ elapsedMs }) => elapsedMs)),
   };
 }

@@ -1,10 +1,16 @@
+import { UnknownActorError } from "../../../../base/api/actor/errors.ts";
 import type { Log } from "../../../../base/api/actor/ports.ts";
 import type { SharedConfig } from "../../../../base/api/mesh/node-api.ts";
 import type { AvoidedRoute, Routes } from "../../../../base/api/mesh/operation-api.ts";
+import {
+  childAddressOn,
+  parseChildAddress,
+} from "../../../../base/coordination/topology/child-address.ts";
 import { logFailure } from "../../../../base/platform/log-failure.ts";
 import { SerialTasks } from "../../../../base/platform/promises.ts";
 import { type MeshRoutes, routeKeyOf } from "../../../../operations/orchestrator/mesh-routes.ts";
 import type { NodeClient } from "./node-client.ts";
+import { remoteChildAt } from "./remote-children.ts";
 
 type Options = Parameters<Routes["avoid"]>[1];
 
@@ -19,6 +25,8 @@ export interface DistributedRoutes extends Routes {
 /**
  * The targets that traffic avoids, on all nodes. A change applies at once locally, and on other nodes when they read
  * the shared configuration. What a node avoids automatically, such as a source of corrupt data, stays local.
+ *
+ * The shared configuration has a child's route under its node's name, and only that node applies it.
  */
 export function distributedRoutes(
   local: MeshRoutes,
@@ -35,7 +43,9 @@ export function distributedRoutes(
     const changes = new Map(unpublished);
     if (changes.size === 0) return;
     await nodes.joined.updateConfig((config) => {
-      const others = routesIn(config).filter((route) => !changes.has(routeKeyOf(route)));
+      const others = routesIn(config).filter(
+        (route) => !changes.has(routeKeyOf(route)) && !isOfLostChild(route),
+      );
       return routesConfig([...others, ...[...changes.values()].flatMap((route) => route ?? [])]);
     });
     for (const [key, route] of changes) if (unpublished.get(key) === route) unpublished.delete(key);
@@ -46,35 +56,77 @@ export function distributedRoutes(
     return writes.run(write).catch(logFailure(log, "warn", text));
   }
 
-  function onChange(key: string): void {
-    const isSame = (route: AvoidedRoute): boolean => !route.conflictId && routeKeyOf(route) === key;
-    unpublished.set(key, local.list().find(isSame));
+  function onChange(key: string, route: AvoidedRoute | undefined): void {
+    unpublished.set(key, route);
     void publish();
+  }
+
+  function onLocalChange(key: Pick<AvoidedRoute, "target" | "capability">): void {
+    const isSame = (route: AvoidedRoute): boolean =>
+      !route.conflictId && routeKeyOf(route) === routeKeyOf(key);
+    const target = childAddressOn(nodes.name, key.target);
+    const route = local.list().find(isSame);
+    onChange(routeKeyOf({ ...key, target }), route && { ...route, target });
+  }
+
+  /** The target of a shared route as this node's table has it; undefined for another node's child. */
+  function localTarget(target: string): string | undefined {
+    if (remoteChildAt(nodes, target) !== undefined) return undefined;
+    return parseChildAddress(target)?.address ?? target;
+  }
+
+  /** Children end with their node. */
+  function isOfLostChild({ target }: AvoidedRoute): boolean {
+    const child = remoteChildAt(nodes, target);
+    return child !== undefined && !nodes.others.includes(child.node);
+  }
+
+  function remoteChildRoutes(): AvoidedRoute[] {
+    return [...new Map([...applied, ...unpublished]).values()].flatMap((route) =>
+      route && remoteChildAt(nodes, route.target) && !isOfLostChild(route) ? route : [],
+    );
   }
 
   return {
     applyConfig(config: SharedConfig): void {
       const before = applied;
       applied = new Map(routesIn(config).map((route) => [routeKeyOf(route), route]));
-      for (const [key, { target, ...options }] of before)
-        if (!applied.has(key) && !unpublished.has(key)) local.allow(target, options);
-      for (const [key, route] of applied)
-        if (!before.has(key) && !unpublished.has(key)) local.adopt([route]);
+      for (const [key, route] of [...before, ...applied]) {
+        if (before.has(key) === applied.has(key) || unpublished.has(key)) continue;
+        const target = localTarget(route.target);
+        if (target === undefined) continue;
+        if (applied.has(key)) local.adopt([{ ...route, target }]);
+        else local.allow(target, route);
+      }
     },
 
     avoid(target: string, options: Options = {}): void {
-      local.avoid(target, options);
-      onChange(routeKeyOf({ target, ...options }));
+      const child = remoteChildAt(nodes, target);
+      if (child === undefined) {
+        local.avoid(target, options);
+        onLocalChange({ target, ...options });
+        return;
+      }
+      if (!nodes.others.includes(child.node))
+        throw new UnknownActorError(target, "a child of a live node");
+      const route = local.routeAround(child.address, options);
+      onChange(routeKeyOf({ target }), { ...route, target });
     },
 
     allow(target: string, options: Options = {}): boolean {
-      const allowed = local.allow(target, options);
-      if (allowed) onChange(routeKeyOf({ target, ...options }));
+      if (remoteChildAt(nodes, target) === undefined) {
+        const allowed = local.allow(target, options);
+        if (allowed) onLocalChange({ target, ...options });
+        return allowed;
+      }
+      const key = routeKeyOf({ target, ...options });
+      const allowed = remoteChildRoutes().some((route) => routeKeyOf(route) === key);
+      if (allowed) onChange(key, undefined);
       return allowed;
     },
 
     publish,
-    list: () => local.list(),
+    list: () => [...local.list(), ...remoteChildRoutes()],
     revoked: () => local.revoked(),
   };
 }

@@ -6,6 +6,7 @@ import type {
   Trace,
   Traces,
 } from "../../../../base/api/services/trace-api.ts";
+import { parseChildAddress } from "../../../../base/coordination/topology/child-address.ts";
 import type { InboundMessages } from "../gateway/inbound-messages.ts";
 import type { NodeHistory, TracePart } from "./calls.ts";
 import type { LocalServices } from "./local-services.ts";
@@ -48,6 +49,12 @@ export function distributedTraces(
     target: string,
   ): Promise<{ readonly node: string; readonly trace: TracePart }> {
     const { name, others } = nodes;
+    // No other node may answer for a child, because the same address is another child there.
+    const child = parseChildAddress(target);
+    if (child !== undefined) {
+      const node = child.node ?? name;
+      return { node, trace: await partAt(node, child.address) };
+    }
     const host = nodes.hostOf(target.includes(":") ? target : target.split("#")[0]) ?? name;
     let failure: unknown;
     for (const node of new Set([host, name, ...others])) {

@@ -1,0 +1,28 @@
+import { homeOfChildPath } from "../../../../actors/cell/child-paths.ts";
+import { parseChildAddress } from "../../../../base/coordination/topology/child-address.ts";
+import type { Topology } from "../../../../base/coordination/topology/topology.ts";
+import type { NodeClient } from "./node-client.ts";
+
+/** Another node, and the name by which it knows an agent. */
+export interface RemoteActor {
+  readonly node: string;
+  readonly address: string;
+}
+
+/** Locates a child by an address such as `two/spawned-3`; undefined unless that names another node. */
+export function remoteChildAt(nodes: NodeClient, target: unknown): RemoteActor | undefined {
+  const child = typeof target === "string" ? parseChildAddress(target) : undefined;
+  if (child?.node === undefined || child.node === nodes.name) return undefined;
+  return { node: child.node, address: child.address };
+}
+
+/** Like {@link remoteChildAt}, and also takes a child's path, which only its node can resolve. */
+export function remoteChildNamed(
+  nodes: NodeClient,
+  topology: Topology,
+  name: string,
+): RemoteActor | undefined {
+  if (homeOfChildPath(topology, name) < 0) return remoteChildAt(nodes, name);
+  const node = nodes.remoteHostOf(name);
+  return node === undefined ? undefined : { node, address: name };
+}
