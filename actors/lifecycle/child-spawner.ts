@@ -79,6 +79,7 @@ export class ChildSpawner {
     seedProfile(view.registry, index, view.registry.class[parent.self]);
     // The row's last child may have had another policy, and failures of its own.
     this.#hooks.supervisor.clearFailures(index);
+    view.lastErrors.clear(index);
     this.#starter.clearCounts(index);
     this.#stopper.nameChild(index, name);
     const bornIn = parent.isLoading ? Number.NaN : parent.turn || 0;

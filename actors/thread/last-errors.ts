@@ -5,7 +5,9 @@
  *
  * Any thread may write. The text is only for display, so a read that overlaps a write is not guarded against.
  */
+
 import type { LastError } from "../../base/coordination/registry/agent-health.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
 
 /** Bytes of UTF-8 that are kept of an error. */
 const MAX_ERROR_BYTES = 160;
@@ -15,19 +17,27 @@ const FAILING_FROM = 5;
 /** The cap on that excess, so that a few answers make up for any number of earlier failures. */
 const MAX_EXCESS_FAILURES = 10;
 
-/** Bytes of the shared memory of {@link LastErrors}. Only the pages of agents that have failed are touched. */
-export function lastErrorsBytes(agents: number): number {
-  return agents * (HEAD_BYTES + MAX_ERROR_BYTES);
+/** Maximum rows of children that keep an error. Each reserves address space, and `spawnCapacity` may be 32 times this. */
+const MAX_CHILD_ROWS = 2 ** 20;
+
+function rowsOf({ spawnBase, spawnCapacity }: Topology): number {
+  return spawnBase + Math.min(spawnCapacity, MAX_CHILD_ROWS);
 }
 
-/** One thread's view of the last errors of the topology's agents. Other rows have none. */
+/** Bytes of the shared memory of {@link LastErrors}. Only the pages of agents that have failed are touched. */
+export function lastErrorsBytes(topology: Topology): number {
+  return rowsOf(topology) * (HEAD_BYTES + MAX_ERROR_BYTES);
+}
+
+/** One thread's view of the last errors of the topology's agents and of their children. */
 export class LastErrors {
   readonly #atMs: Float64Array;
   readonly #lengths: Uint8Array;
   readonly #excessFailures: Uint8Array;
   readonly #texts: Buffer;
 
-  constructor(memory: SharedArrayBuffer, agents: number) {
+  constructor(memory: SharedArrayBuffer, topology: Topology) {
+    const agents = rowsOf(topology);
     this.#atMs = new Float64Array(memory, 0, agents);
     this.#lengths = new Uint8Array(memory, this.#atMs.byteLength, agents);
     this.#excessFailures = new Uint8Array(memory, this.#atMs.byteLength + agents, agents);

@@ -212,7 +212,7 @@ export const restartCommand: MeshCommand = meshCommand({
   name: "restart",
   help: "Restart an agent, a role, a cluster or a sector, with its mailbox and its stored state.",
   details:
-    "An agent without a snapshot hook loses its state. --reset also deletes the stored states; `undo` restores them as long as their workers are still " +
+    "An export restarts the children that run it. An agent without a snapshot hook loses its state. --reset also deletes the stored states; `undo` restores them as long as their workers are still " +
     "running, and those of named agents in a data directory for a day. " +
     "At a terminal, a restart that deletes a state asks first. A named agent is reset only by its name, which deletes its state and schedule. `lamp:*` restarts the " +
     "active agents of a kind, which with --reset requires the admin role and a step-up.",

@@ -79,8 +79,8 @@ export interface Parameter<T = unknown> {
     words: readonly string[],
     given: Readonly<Record<string, unknown>>,
   ) => unknown;
-  /** Source of tab completions. A `part` is a group with `max`, or a cluster's role with `max`. */
-  readonly complete?: "address" | "worker" | "part" | "command" | readonly string[];
+  /** Source of tab completions. A `part` is a group with `max`, or a cluster's role with `max`. A `role` may be a kind. */
+  readonly complete?: "address" | "worker" | "part" | "role" | "command" | readonly string[];
   /** The argument names a file on the mesh's machine. named-file.ts restricts it for remote callers. */
   readonly file?: FileUse;
   /** A keyword accepted in place of a file name. */

@@ -52,6 +52,16 @@ describe("Tab", () => {
     });
   }
 
+  test("after find offers the roles and the kinds, and no group", () => {
+    const tree = {
+      ...{ clusterNames: ["line"], groupOf: [0], agentNames: [["pump", "valve"]] },
+      ...{ parts: ["line", "pump", "valve"], roleNames: ["pump", "valve"] },
+    };
+    const size = { ...SIZE, tree, kinds: ["order", "lamp"], remoteKinds: ["lamp"] };
+    assert.deepEqual(complete("find ", COMMANDS, size)[0], ["pump", "valve", "order"]);
+    assert.deepEqual(complete("find v", COMMANDS, size)[0], ["valve "]);
+  });
+
   test("replaces the word under the cursor", () => {
     assert.equal(complete("inspect sector-7/cl", COMMANDS, SIZE)[1], "sector-7/cl");
     assert.equal(complete("inspect ", COMMANDS, SIZE)[1], "");

@@ -82,6 +82,12 @@ function liveParts({ tree }: Size): string[] {
   return [...livePartsOf(tree).groups, ...roles];
 }
 
+/** What `find` takes, apart from the exports that only children run. */
+function rolesAndKinds({ tree, kinds = [], remoteKinds = [] }: Size): string[] {
+  const own = kinds.filter((kind) => !remoteKinds.includes(kind));
+  return [...new Set([...(tree?.roleNames ?? []), ...own])];
+}
+
 function candidates(
   words: readonly string[],
   fragment: string,
@@ -98,6 +104,7 @@ function candidates(
     if (parameter?.complete === "worker")
       return [...numbered("worker-", size.workers), ...addresses(fragment, size)];
     if (parameter?.complete === "part") return liveParts(size);
+    if (parameter?.complete === "role") return rolesAndKinds(size);
     if (parameter?.complete === "command") return names;
     return [...(parameter?.complete ?? [])];
   };

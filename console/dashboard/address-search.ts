@@ -10,7 +10,7 @@ const MAX_SUGGESTIONS = 12;
 /** `sector-7/cluster-4/agent-12`, `7/4/12`, `s7 c4 a12`, or the first one or two parts of these. */
 const TREE_ADDRESS =
   /^(?:s(?:ector)?[-_ ]?)?(\d+)(?:[/., ]+(?:c(?:luster)?[-_ ]?)?(\d+)(?:[/., ]+(?:a(?:gent)?[-_ ]?)?(\d+))?)?\/?$/;
-const OTHER_ADDRESS = /^(orchestrator|spawned-\d+(\/[^/]+)?)$/;
+const OTHER_ADDRESS = /^(orchestrator|([^/:]+\/)?spawned-\d+(\/[^/]+)?)$/;
 const NAME = /^[\p{L}_$][\p{L}\p{N}_$-]*:/u;
 
 /** Whether an address is that of a named agent, `kind:key`. */
@@ -33,6 +33,8 @@ export function findAddress(typed: string, size: MeshSize): SearchResult {
   // Case and trailing spaces are part of a key.
   if (isName(typed.trimStart())) return { address: typed.trimStart() };
   if (numericAddress(size, typed.trim()) !== typed.trim()) return { address: typed.trim() };
+  if (OTHER_ADDRESS.test(typed.trim()) || isChildPath(typed.trim(), size))
+    return { address: typed.trim() };
   // A key such as 17 comes before the sector of that number, which has another spelling.
   const member = findMember(typed.trim(), size) ?? findDeclaredKey(typed.trim(), size);
   if (member !== undefined) return member;
@@ -91,6 +93,18 @@ export function firstAgentOf(address: string, size: MeshSize): number {
   const [sector, cluster = 1, agent = 1] = numbersIn(numericAddress(size, address));
   if (sector === undefined) return -1;
   return ((sector - 1) * size.clustersPerSector + cluster - 1) * size.agentsPerCluster + agent - 1;
+}
+
+/** Whether a text is an agent's address and a name after it. Only the mesh knows whether the agent has such a child. */
+function isChildPath(text: string, size: MeshSize): boolean {
+  const [, ancestor] = /^(.+)\/[^/]+$/.exec(text) ?? [];
+  if (ancestor === undefined) return false;
+  const isShortName = membersMatching(
+    ancestor,
+    size,
+    (name) => name === ancestor.toLowerCase(),
+  ).some((name) => name.endsWith(`/${ancestor}`));
+  return isShortName || /^sector-\d+\/cluster-\d+\/agent-\d+$/.test(numericAddress(size, ancestor));
 }
 
 /** The member with this short name or key. A name that no member has is an error, because a longer one would be another member. */

@@ -21,6 +21,7 @@ interface Forecast {
   readonly scheduled: number;
   readonly selected: number;
   readonly skipped: number;
+  readonly arrivalMs: number;
   readonly availableMs: number;
   readonly quorumProbability: number;
 }
@@ -156,11 +157,11 @@ function timeIn(text: string, nowMs: number): string {
 }
 
 function describeForecast(forecast: Forecast, nowMs: number): string {
-  const { scheduled, selected, skipped, availableMs, quorumProbability } = forecast;
+  const { scheduled, selected, skipped, arrivalMs, availableMs, quorumProbability } = forecast;
   const when =
     availableMs < SOON_MS
       ? `in ${milliseconds(availableMs)}`
-      : `at ${clockTime(nowMs + availableMs, nowMs)}, in ${duration(availableMs)}`;
+      : `at ${clockTime(arrivalMs, nowMs)}, in ${duration(availableMs)}`;
   return (
     `Reaches ${count(scheduled)} of ${count(selected)} agents, and skips ${count(skipped)}. ` +
     `T would be ${when}. The quorum is ${share(quorumProbability)} likely.`

@@ -9,6 +9,8 @@ export interface Status {
     readonly offline: number;
     readonly quarantined: number;
   };
+  /** Spawned children; absent if there are none. */
+  readonly children?: Pick<Status["agents"], "total" | "active" | "quarantined">;
   readonly sectors: { readonly total: number; readonly healthy: number };
   /** Named agents by kind; `stored` is null while the store does not answer. Only remote kinds have `offline`. */
   readonly kinds?: Readonly<

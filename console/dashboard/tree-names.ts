@@ -5,6 +5,8 @@ import type { TreeNames } from "../../base/coordination/topology/tree.ts";
 export interface KnownTree extends TreeNames {
   /** Absent if no group or role has `max`. */
   readonly live?: KnownMembers;
+  /** Those of its `parts` that are roles. */
+  readonly roleNames?: readonly string[];
   /** The roles that are declared with keys; absent if there are none. */
   readonly keyedRoles?: readonly string[];
 }

@@ -4,6 +4,7 @@ import {
   isLiveCluster,
   namesOfTree,
   type PlacedTree,
+  roleNamesOf,
 } from "../../base/coordination/topology/tree.ts";
 import { CLUSTER_ITSELF, type KnownTree, type MemberChange } from "../dashboard/tree-names.ts";
 
@@ -18,6 +19,7 @@ export function declaredNamesOf(tree: PlacedTree): KnownTree {
   const keyed = tree.layout.flatMap(({ roles }) => roles.filter(({ keys }) => keys !== undefined));
   return {
     ...names,
+    roleNames: roleNamesOf(tree.layout),
     ...(keyed.length > 0 && { keyedRoles: [...new Set(keyed.map(({ name }) => name))] }),
     clusterNames: names.clusterNames.map((name, cluster) =>
       isLiveCluster(tree, cluster) ? "" : name,

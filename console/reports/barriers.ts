@@ -129,6 +129,21 @@ export function freezeFinder(mesh: Mesh): (agent: AgentPlace) => readonly Frozen
   ];
 }
 
+/** How many of the agents that are up are frozen, and how many run. */
+export interface FrozenCounts {
+  /** Absent if none is frozen. */
+  readonly upAgents?: { readonly frozen: number; readonly running: number };
+}
+
+/** Counts them in a place, or in the whole mesh. Reads shared memory only. */
+export function frozenCountsOf(mesh: Mesh, within = "all"): FrozenCounts {
+  if (!mesh.status().frozen?.length) return {};
+  const freezes = freezeFinder(mesh);
+  const up = mesh.agents({ within, state: "active", limit: mesh.topology.agents });
+  const frozen = up.filter((row) => freezes(row).length > 0).length;
+  return frozen === 0 ? {} : { upAgents: { frozen, running: up.length - frozen } };
+}
+
 /** The freezes that pause the agent at an address. */
 export async function freezesOf(mesh: Mesh, address: string): Promise<readonly Frozen[]> {
   if (!mesh.status().frozen?.length) return [];

@@ -7,7 +7,13 @@ import type { ClusterSummary } from "../../base/coordination/registry/summary.ts
 import { isAtOrBelow, withoutTreeName } from "../../base/coordination/topology/address.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
-import { type Barrier, barrierLines, barriersOf } from "./barriers.ts";
+import {
+  type Barrier,
+  barrierLines,
+  barriersOf,
+  type FrozenCounts,
+  frozenCountsOf,
+} from "./barriers.ts";
 import { childLines, type PlaceChildren } from "./child-counts.ts";
 import {
   type Concern,
@@ -24,7 +30,7 @@ const SLIGHTLY = 1.1;
 const ELEVATED = 1.5;
 
 /** `status <target>` as JSON prints it. */
-export interface PlaceReport extends PlaceChildren {
+export interface PlaceReport extends PlaceChildren, FrozenCounts {
   /** Address of the sector or cluster. */
   readonly target: string;
   readonly agents: {
@@ -75,6 +81,7 @@ export function placeReport(mesh: Mesh, target: string): PlaceReport {
   return {
     target,
     agents: { total, active: sum(({ activeCount }) => activeCount), quarantined: inQuarantine },
+    ...frozenCountsOf(mesh, target),
     meanImpedance,
     impedance: gradeOf(meanImpedance, mesh.stats().globalMeanImpedance),
     quarantineReason: reasonOf(mesh, quarantined),
@@ -199,13 +206,15 @@ export function suspectsOf(
 /** Renders the report as a short bulleted summary. */
 export function renderPlace(report: PlaceReport, style: Style): string {
   const { agents, notable, overdue, barriers } = report;
+  const { running = agents.active, frozen } = report.upAgents ?? {};
   const level = report.impedance === "normal" ? "" : ` (${style.yellow(report.impedance)})`;
   const reason = report.quarantineReason === null ? "" : ` (${report.quarantineReason})`;
   const cascade =
     report.lastCascadeMs === null ? "never" : `${formatDuration(report.lastCascadeMs)} ago`;
   const lines = [
     `${titleOf(report.target)} Status:`,
-    `- ${formatNumber(agents.active)}/${formatNumber(agents.total)} agents active`,
+    `- ${formatNumber(running)}/${formatNumber(agents.total)} agents active`,
+    ...(frozen === undefined ? [] : [`- ${style.yellow(formatNumber(frozen))} frozen (thaw)`]),
     ...childLines(report, style).map((line) => `- ${line}`),
     `- Mean impedance: ${formatNumber(report.meanImpedance)}ms${level}`,
     agents.quarantined === 0

@@ -12,6 +12,7 @@ import {
   shortened,
 } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
+import type { FrozenCounts } from "./barriers.ts";
 import { childLines } from "./child-counts.ts";
 import { type Concern, concernLines, recommendationFor } from "./concerns.ts";
 import { eventCountLine, eventDetailLines } from "./event-backlog.ts";
@@ -20,7 +21,9 @@ import { describeT, type WaitingOperations } from "./open-operations.ts";
 import { describeIncompatible, describeOutage } from "./silent-nodes.ts";
 
 /** The status as `status --json` and the end of `start --json` print it. */
-export interface StatusDocument extends Omit<MeshStatus, "workers" | "lastCascadeMs"> {
+export interface StatusDocument
+  extends Omit<MeshStatus, "workers" | "lastCascadeMs">,
+    FrozenCounts {
   readonly mode: OperatingMode;
   readonly conflictsLastHour: number;
   /** How long ago the last cascade ended, ms; null when there was none. */
@@ -79,8 +82,12 @@ const SHOWN_ID = 24;
 export function renderStatus(status: StatusDocument, style: Style): string {
   const { agents, sectors, overflow, stalled, journal, droppedLogLines = 0 } = status;
   const overflowColour = overflow?.isFull === true ? style.red : style.yellow;
-  const share = formatShare(agents.active, agents.total);
-  const active = `${formatNumber(agents.active)} / ${formatNumber(agents.total)} active (${share})`;
+  const { running = agents.active, frozen: paused } = status.upAgents ?? {};
+  const share = formatShare(running, agents.total);
+  const active = present([
+    `${formatNumber(running)} / ${formatNumber(agents.total)} active (${share})`,
+    paused !== undefined && style.yellow(`${formatNumber(paused)} frozen`),
+  ]).join(", ");
   const cascade =
     status.lastCascadeMs === null ? "never" : `${formatDuration(status.lastCascadeMs)} ago`;
   const frozen = (status.frozen ?? []).map(

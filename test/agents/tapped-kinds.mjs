@@ -6,6 +6,15 @@ export const door = defineKind({
     ring: (ctx) => ++ctx.state.rings,
     relay: (ctx, key) => void ctx.get("door", key, { oneWay: true }).ring(),
     lock: () => refuse("NO_KEY", "there is no key"),
+    force(ctx) {
+      ctx.state.rings += 10;
+      ctx.get("door", "back", { oneWay: true }).ring();
+      throw new Error("it broke");
+    },
+    async open(ctx) {
+      await ctx.step("unlock", () => 1);
+      throw new Error("it is stuck");
+    },
     jam() {
       throw new RangeError("jammed");
     },

@@ -271,6 +271,8 @@ test("the forecast follows the time while it is typed", async () => {
   await dashboard.reads("#dialog [role=status]", /T would be at .*, in (8h 59m|9h 0m)/);
   await page.fill("[name=at]", "in 20 minutes");
   await dashboard.reads("#dialog [role=status]", /T would be at .*, in (19m|20m)/);
+  await page.fill("[name=at]", "2099-01-31 18:30:15");
+  await dashboard.reads("#dialog [role=status]", /T would be at .*18:30:15/);
 });
 
 test("a cascade's own result comes before one that has waited, and each names its selection", async () => {

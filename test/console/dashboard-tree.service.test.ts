@@ -56,3 +56,25 @@ testWith("chromium")(
     await page.locator("#agent-title", { hasText: "office/clerk-1" }).waitFor();
   },
 );
+
+testWith("chromium")("the page counts children, and its search opens one by its path", async () => {
+  const mesh = await openMesh({
+    agent: agentModule("depot"),
+    tree: { depot: { agents: { site: 1 } } },
+    supervision: { intensity: { maxRestarts: 0 } },
+  });
+  const server = await serveMesh(mesh);
+  const browser = await openBrowser();
+  onTestFinished(async () => {
+    await browser.close();
+    await server.close();
+  });
+  const page = await browser.newPage({ viewport: { width: 1_440, height: 900 } });
+  mesh.tell("depot/site/P1", "garbage");
+  await page.goto(server.url);
+  await page.locator("#status", { hasText: "Children3 / 4 active, 1 quarantined" }).waitFor();
+  await page.fill("#search-input", "depot/site/P1");
+  await page.keyboard.press("Enter");
+  await page.locator("#agent-title", { hasText: "/P1" }).waitFor();
+  await page.locator("#agent", { hasText: "unreadable reading" }).waitFor();
+});

@@ -204,6 +204,22 @@ test("a named agent's turn shows its one-way calls, and its error without a stac
   expect((await next()).end).toEqual({ outcome: "refused", text: "NO_KEY: there is no key" });
 });
 
+test("a named agent's failed action shows its message, and what the rollback has discarded", async () => {
+  const { mesh } = await site({ kinds: new URL("../agents/tapped-kinds.mjs", import.meta.url) });
+  await mesh.get("door", "front").ring();
+  const { next } = await tapOf(mesh, "door:front");
+  await expect(mesh.get("door", "front").force()).rejects.toThrow("it broke");
+  expect(await next()).toMatchObject({
+    message: "[ 'door:front', 'force' ]",
+    changes: [{ field: "rings", before: "1", after: "11" }],
+    isUndone: true,
+    sent: [{ kind: "tell", to: "door:back", isDropped: true }],
+    end: { outcome: "failed", text: "it broke" },
+  });
+  await mesh.get("door", "front", { oneWay: true }).open();
+  expect((await next()).end).toEqual({ outcome: "failed", text: "it is stuck" });
+});
+
 test("it reads no proxy, and names what it cannot compare", async () => {
   const { mesh } = await site();
   await mesh.ask("site/hub", { spawn: "oddity", names: ["o1"] });

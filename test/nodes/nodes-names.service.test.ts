@@ -4,7 +4,7 @@ import { commandLine, newDirectory, openMesh } from "../support/embedded.ts";
 import { agentModule, call, until } from "../support/mesh.ts";
 import { expectEachUse } from "../support/name-commands.ts";
 import { NatsServer } from "../support/nats-server.ts";
-import { PostgresServer } from "../support/postgres-server.ts";
+import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server", "postgresql");
@@ -34,7 +34,10 @@ test("each command takes each name, or says why not", async () => {
   const database = await PostgresServer.start();
   onTestFinished(() => database.stop());
   const kinds = new URL("../agents/meter-kinds.mjs", import.meta.url);
-  const { a, near, far, path, json } = await twoNodes({ kinds, store: database.url() });
+  const { a, near, far, path, json } = await twoNodes({
+    kinds,
+    store: { url: database.url(), password: OWNER_PASSWORD },
+  });
   const key = [..."abcdefgh"].find((each) => a.nodes.hostOf(`meter:${each}`) === "b");
   await json("keys init");
   const children = [`${far}/site/P2`, `${near}/site/P2`];

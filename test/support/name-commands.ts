@@ -68,7 +68,11 @@ export const USES: Readonly<Record<string, Use>> = {
   "keys scope": use("keys list NAME", UNSIGNED),
   "devices device": use("devices list NAME", UNNAMED),
   "tokens subject": use("tokens grant NAME --capabilities read", UNSIGNED, NO_KEYS),
-  "tokens to": use("tokens narrow TOKEN --capabilities read --to NAME", UNSIGNED, NO_KEYS),
+  "tokens to": use(
+    "tokens narrow TOKEN --capabilities read --to NAME",
+    UNSIGNED,
+    /expected a token/,
+  ),
   "tokens audience": use("tokens grant all --capabilities read --audience NAME", UNSIGNED, NO_KEYS),
   "evidence address": use("evidence NAME --within 1ms", UNSIGNED, /crossed a thread/),
   "kill target": use(["kill NAME --dry-run", "kill NAME"], SEVERAL),

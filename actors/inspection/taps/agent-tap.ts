@@ -68,7 +68,7 @@ export class AgentTap implements TurnTap<AgentCell> {
   }
 
   noteDrop(): void {
-    this.#turn?.noteDrop();
+    this.#guarded(() => this.#turn?.noteDrop());
   }
 
   noteAnswer(answer: Answer | Error): void {

@@ -32,6 +32,7 @@ export class TurnRecord {
   readonly #events: number[] = [];
   #staged: number[] = [];
   #isUndone = false;
+  #undone: StatePicture | undefined = undefined;
 
   /** Call before the handler, which may change `message`. */
   constructor(cell: AgentCell, message: unknown) {
@@ -72,7 +73,10 @@ export class TurnRecord {
     this.beforeSend();
     for (const at of [...this.#events, ...this.#staged])
       this.#sent[at] = { ...this.#sent[at], isDropped: true };
-    this.#isUndone = this.#cell.behavior.snapshot !== undefined;
+    const { isNamed, behavior, state } = this.#cell;
+    this.#isUndone = isNamed || behavior.snapshot !== undefined;
+    // A named agent rolls back before its turn ends.
+    if (isNamed) this.#undone ??= new StatePicture(state);
   }
 
   /** How a turn ends that gives its sender this answer. */
@@ -88,7 +92,7 @@ export class TurnRecord {
   /** Call when the turn has ended. */
   finish(): TappedTurn {
     const durationMs = this.#cell.host.thread.ports.clock.nowMs() - this.#startMs;
-    const after = new StatePicture(this.#cell.state);
+    const after = this.#undone ?? new StatePicture(this.#cell.state);
     const { changes, total, uncompared } = after.since(this.#before, MAX_LISTED);
     return {
       type: "turn",

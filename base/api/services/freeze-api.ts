@@ -42,6 +42,8 @@ export interface Preserved {
   readonly named?: Readonly<Record<string, number>>;
   /** Agents whose state is not saved: after a start from the file they begin with `init`. */
   readonly withoutSnapshot: number;
+  /** Those of them that have had a turn. The others have only the state that `init` makes again. */
+  readonly losingState: number;
   readonly messages: number;
   /** Events of `ctx.emit` that a listener has not finished. */
   readonly events: number;

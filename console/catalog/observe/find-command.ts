@@ -32,7 +32,10 @@ export const findCommand: MeshCommand = meshCommand({
     "In a shell, quote a condition with < or >. A role covers fixed agents, members and children, and a nested " +
     "field is written limits.high. A kind covers active and stored agents.",
   parameters: {
-    kind: argument(text("the name of a role or a kind"), "a role, or a kind that has an index"),
+    kind: {
+      ...argument(text("the name of a role or a kind"), "a role, or a kind that has an index"),
+      complete: "role",
+    },
     where: {
       schema: anything("conditions such as status=open").optional(),
       help: "conditions such as status=open, or the JSON object that mesh.find takes",

@@ -10,6 +10,7 @@ import {
   countOption,
 } from "../../command/parameters.ts";
 import { GROUP_OR_NAME, group, groupOrName, needsTree } from "../../command/values.ts";
+import { frozenCountsOf } from "../../reports/barriers.ts";
 import { childrenWithin } from "../../reports/child-counts.ts";
 import { concernsOf } from "../../reports/concerns.ts";
 import { kindsOf } from "../../reports/kind-counts.ts";
@@ -70,7 +71,11 @@ export const statusCommand: MeshCommand = meshCommand({
     checkPlace(mesh, "status", "target", target);
     if (target === undefined || target === "orchestrator") {
       const [kinds, concerns] = await Promise.all([kindsOf(mesh), concernsOf(mesh)]);
-      return { ...statusDocument(mesh.status(), kinds, concerns), ...waitingOf(mesh) };
+      return {
+        ...statusDocument(mesh.status(), kinds, concerns),
+        ...frozenCountsOf(mesh),
+        ...waitingOf(mesh),
+      };
     }
     if (isOfAgents(mesh, target)) return nameReport(mesh, target);
     const report = { ...placeReport(mesh, target), ...(await childrenWithin(mesh, target)) };

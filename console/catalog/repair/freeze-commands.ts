@@ -35,7 +35,7 @@ export const freezeCommand: MeshCommand = meshCommand({
     scope: {
       ...scopeArgument(
         text("`all` or an address").optional(),
-        "all (default), or a sector, a cluster, a role, or an agent such as service:auth",
+        "all (default), or a sector, a cluster, a role, an export that children run, or an agent such as service:auth",
       ),
       takesExport: true,
     },
@@ -88,17 +88,15 @@ function renderFreeze(result: FreezeResult, style: Style): string {
   const facts = [`paused within ${formatDuration(barrierMs)}`];
   if (suspended > 0) facts.push(`${formatNumber(suspended)} turns suspended in await`);
   if (preserved !== undefined) {
-    const { snapshots, named, messages, bytes, withoutSnapshot, unkept } = preserved;
+    const { snapshots, named, messages, bytes, losingState, unkept } = preserved;
     facts.push(formatContents(named, snapshots, messages));
     for (const what of ["events", "timers", "children", "operations"] as const)
       if (preserved[what] > 0) facts.push(`${formatNumber(preserved[what])} ${what}`);
     if (unkept > 0)
       facts.push(`${formatNumber(unkept)} timers, children and events cannot be preserved`);
     if (bytes !== undefined) facts.push(formatBytes(bytes));
-    if (withoutSnapshot > 0)
-      facts.push(
-        `${formatNumber(withoutSnapshot)} agents without a snapshot would lose their state`,
-      );
+    if (losingState > 0)
+      facts.push(`${formatNumber(losingState)} agents without a snapshot would lose their state`);
     if (preserved.file === undefined) facts.push("in this process only");
   }
   lines.push(style.dim(facts.join("; ")));

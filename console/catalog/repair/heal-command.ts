@@ -62,7 +62,7 @@ export const healCommand: MeshCommand = meshCommand({
   parameters: {
     target: {
       schema: text("auto, an address or a worker such as worker-1").optional(),
-      help: "auto (default: everything), an address, a role, a name such as lamp:porch or lamp:*, or a worker such as worker-1",
+      help: "auto (default: everything), an address, a role, an export that children run, a name such as lamp:porch or lamp:*, or a worker such as worker-1",
       place: "positional",
       complete: "worker",
     },

@@ -25,6 +25,7 @@ export function showStatus(status: Status, health: FeedHealth | undefined, nowMs
         : `${count(agents.active)} / ${count(agents.total)} active (${share(active)})`,
       toneOf("mesh", "churn", "devices and services"),
     ),
+    ...childFacts(status),
     ...Object.entries(status.kinds ?? {}).map(([kind, { active: loaded, offline, stored }]) =>
       offline !== undefined
         ? fact(`${kind}:*`, `${count(loaded)} online, ${count(offline)} offline`)
@@ -78,6 +79,14 @@ export function showStatus(status: Status, health: FeedHealth | undefined, nowMs
 function worstOf(findings: FeedHealth): keyof typeof TONES {
   if (findings.some(({ grade }) => grade === "critical")) return "critical";
   return findings.length > 0 ? "attention" : "ok";
+}
+
+function childFacts({ children }: Status): HTMLElement[] {
+  if (children === undefined) return [];
+  const { total, active, quarantined } = children;
+  const counts = `${count(active)} / ${count(total)} active`;
+  if (quarantined === 0) return [fact("Children", counts)];
+  return [fact("Children", `${counts}, ${count(quarantined)} quarantined`, "poor")];
 }
 
 function waitingFacts({ waitingOperations: waiting }: Status, nowMs: number): HTMLElement[] {

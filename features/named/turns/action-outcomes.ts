@@ -55,6 +55,7 @@ import { commitQueue, type EnqueueCommit } from "./commit-queue.ts";
 import { type Committer, PendingCommit } from "./committer.ts";
 import type { ContextParts } from "./context.ts";
 import type { StreamHost } from "./stream-host.ts";
+import { tapFailure } from "./tapped-failure.ts";
 import type { TurnAnswer, TurnResult, TurnSteps } from "./turn-result.ts";
 
 /** Looks at the live state after an action, and returns the text of an incident if something is wrong with it. */
@@ -316,6 +317,8 @@ export class ActionOutcomes {
     const { activation, cell, hasState, fallback, kind } = transaction;
     const run = transaction.run as Run | undefined;
     const error = run === undefined ? thrown : run.errorFor(thrown);
+    // After a failed hook, the turn continues with its fallback.
+    if (fallback === undefined || isOutage(error)) tapFailure(transaction, error);
     run?.close(true);
     transaction.close();
     transaction.progress?.end(transaction);

@@ -71,14 +71,15 @@ export function distributedRoutes(
 
   /** The target of a shared route as this node's table has it; undefined for another node's child. */
   function localTarget(target: string): string | undefined {
-    if (remoteChildAt(nodes, target) !== undefined) return undefined;
-    return parseChildAddress(target)?.address ?? target;
+    const child = parseChildAddress(target);
+    if (child === undefined) return target;
+    return child.node === nodes.name ? child.address : undefined;
   }
 
   /** Children end with their node. */
   function isOfLostChild({ target }: AvoidedRoute): boolean {
-    const child = remoteChildAt(nodes, target);
-    return child !== undefined && !nodes.others.includes(child.node);
+    const child = parseChildAddress(target);
+    return child !== undefined && ![nodes.name, ...nodes.others].includes(child.node ?? "");
   }
 
   function remoteChildRoutes(): AvoidedRoute[] {
