@@ -10,7 +10,9 @@
  * If the bucket is lost, the highest epoch may be unknown. Epochs in a bucket therefore start above its creation time
  * in ms, which exceeds all epochs of the previous bucket. Holders rewrite their leases under such an epoch.
  */
+
 import type { NodeOptions } from "../../../../base/api/mesh/node-api.ts";
+import { type IncompatibleNode, KnownNodes } from "./known-nodes.ts";
 import type { LeaseChange } from "./lease-change.ts";
 import {
   isFresh,
@@ -20,7 +22,6 @@ import {
   type LeaseWritten,
   leaseIdOf,
   leaseKey,
-  MARGIN,
   NODE_PROTOCOL,
   type NodeRecord,
   nodeKey,
@@ -65,40 +66,13 @@ interface LeaseEntry {
   needs?: string | undefined;
 }
 
-interface NodeEntry {
-  readonly record: NodeRecord;
-  revision: number;
-  changedMs: number;
-  /** The node has written again since its record was first read. A crashed node leaves a record too. */
-  readonly hasRenewed: boolean;
-}
-
-/** A node of another protocol that is not declared dead. */
-export interface IncompatibleNode extends Pick<NodeRecord, "leaseMs"> {
-  readonly name: string;
-  /** Whether it is known to be alive. */
-  readonly hasRenewed: boolean;
-}
-
-/** A node whose records fail authentication. */
-interface Stranger {
-  readonly revision: number;
-  /** How often the node's record has changed. More than once means that the node is alive. */
-  readonly changes: number;
-}
-
 /** Maximum lease writes in flight. */
 const WRITES = 64;
-
-function isCompatible({ protocol }: NodeRecord): boolean {
-  return protocol === NODE_PROTOCOL;
-}
 
 /** One node's view of the leases. */
 export class SectorLeases {
   readonly #options: LeaseOptions;
-  readonly #nodes = new Map<string, NodeEntry>();
-  readonly #untrusted = new Map<string, Stranger>();
+  readonly #nodes: KnownNodes;
   readonly #entries: LeaseEntry[];
   readonly #changes: LeaseChange[] = [];
   incarnation: string;
@@ -117,12 +91,12 @@ export class SectorLeases {
   #connected: boolean | undefined;
   hasResigned = false;
   #left = false;
-  #declared = new Set<string>();
   #writing = 0;
 
   constructor(options: LeaseOptions) {
     this.#options = options;
     this.incarnation = options.incarnation;
+    this.#nodes = new KnownNodes(options.name);
     this.#lease = new LocalLease(options.leaseMs);
     this.#entries = Array.from({ length: options.sectors + 1 }, () => ({
       record: undefined,
@@ -204,8 +178,7 @@ export class SectorLeases {
     const { record } = this.#entries[leaseId];
     if (record?.node === undefined || record.incarnation === undefined) return undefined;
     if (!this.isUp(record.node, record.incarnation)) return undefined;
-    const seen = this.#nodes.get(record.node)?.record;
-    if (record.node !== this.name && seen !== undefined && !isCompatible(seen)) return undefined;
+    if (record.node !== this.name && this.#nodes.isIncompatible(record.node)) return undefined;
     return { node: record.node, incarnation: record.incarnation, epoch: record.epoch };
   }
 
@@ -214,8 +187,7 @@ export class SectorLeases {
     const counts = new Map<string, number>();
     for (const { record } of this.#entries.slice(0, this.#options.sectors))
       if (record?.node !== undefined) counts.set(record.node, (counts.get(record.node) ?? 0) + 1);
-    return [...this.#nodes]
-      .filter(([, { record }]) => record.state !== "dead" && isCompatible(record))
+    return this.#nodes.live
       .map(([name, { record, changedMs }]) => ({
         ...record,
         name,
@@ -227,9 +199,7 @@ export class SectorLeases {
 
   /** These get no link and no sector from this node. The leases that they have taken stay theirs until they expire. */
   get incompatible(): readonly IncompatibleNode[] {
-    return [...this.#nodes]
-      .filter(([, { record }]) => record.state !== "dead" && !isCompatible(record))
-      .map(([name, { record, hasRenewed }]) => ({ name, leaseMs: record.leaseMs, hasRenewed }));
+    return this.#nodes.incompatible;
   }
 
   /** The longest lease of any live node, ms. Any node that is silent for this long has expired. */
@@ -262,36 +232,28 @@ export class SectorLeases {
       Object.assign(this.#entries[leaseId], { revision, foreignMs: nowMs });
     const node = nodeOf(key);
     if (node === undefined) return;
-    const seen = this.#nodes.get(node);
-    const changes = (this.#untrusted.get(node)?.changes ?? 0) + 1;
-    if (seen === undefined) this.#untrusted.set(node, { revision, changes });
-    else seen.revision = Math.max(seen.revision, revision);
+    this.#nodes.onForeign(node, revision);
     if (node === this.name) this.#lease.renewSoon();
   }
 
   /** Whether the bucket has node records that fail authentication. Those nodes may be gone. */
   get hasForeign(): boolean {
-    return this.#untrusted.size > 0;
+    return this.#nodes.hasForeign;
   }
 
   /** The unauthenticated nodes that are alive. */
   get untrusted(): readonly string[] {
-    return [...this.#untrusted].filter(([, { changes }]) => changes > 1).map(([name]) => name);
+    return this.#nodes.untrusted;
   }
 
   /** The bucket was replaced. Holders keep their leases and rewrite their records. */
   onServerDataLoss(madeMs: number, nowMs: number): void {
     this.#bucketMs = madeMs;
-    for (const seen of this.#nodes.values()) {
-      seen.revision = 0;
-      seen.changedMs = nowMs;
-    }
+    this.#nodes.onServerDataLoss(nowMs);
     for (const entry of this.#entries) {
       entry.revision = 0;
       if (entry.record !== undefined) entry.foreignMs = nowMs;
     }
-    this.#untrusted.clear();
-    this.#declared.clear();
     this.#lease.renewSoon();
   }
 
@@ -305,7 +267,7 @@ export class SectorLeases {
       return;
     }
     const node = nodeOf(write.key) as string;
-    this.#declared.delete(node);
+    this.#nodes.onAnswered(node);
     if (node === this.name) this.#lease.answered();
     if (written.ok) this.#onNode(node, write.value as NodeRecord, written.revision, nowMs);
   }
@@ -403,14 +365,14 @@ export class SectorLeases {
       ...(this.#options.messaging && { messaging: this.#options.messaging }),
       ...(this.#delaysUpgrade && { delaysUpgrade: true }),
     };
-    const known = this.#nodes.get(this.name) ?? this.#untrusted.get(this.name);
-    return { key: nodeKey(this.name), value, revision: known?.revision ?? 0 };
+    return { key: nodeKey(this.name), value, revision: this.#nodes.revisionOf(this.name) };
   }
 
   /** Returns the writes that are due. */
   tick(nowMs: number): LeaseWrite[] {
     if (Number.isNaN(this.#joinedMs)) this.#joinedMs = nowMs;
-    const writes = [...this.#renewal(nowMs), ...this.#declarations(nowMs)];
+    const writes = this.#renewal(nowMs);
+    writes.push(...this.#nodes.declarations(nowMs, this.validUntilMs));
     if (nowMs < this.validUntilMs) writes.push(...this.#assertions(), ...this.#claims(nowMs));
     return writes;
   }
@@ -424,24 +386,6 @@ export class SectorLeases {
       nowMs - this.#joinedMs < upgradeDelayMs && isNewerThanAny(code, this.nodes);
     const state = this.hasResigned ? "dead" : this.#draining ? "draining" : "alive";
     return [this.#ownWrite(beat, state)];
-  }
-
-  /** Declares dead the nodes whose leases have expired. A node without a valid lease declares none. */
-  #declarations(nowMs: number): LeaseWrite[] {
-    const wasValid = this.validUntilMs > Number.NEGATIVE_INFINITY;
-    const writes: LeaseWrite[] = [];
-    for (const [name, seen] of this.#nodes) {
-      const { record, revision } = seen;
-      const { leaseMs } = record;
-      // The server may have been down for everyone. After it returns, give all nodes an extra lease to renew, because
-      // they may still have to find a working server.
-      if (nowMs >= this.validUntilMs) seen.changedMs = nowMs + (wasValid ? leaseMs : 0);
-      if (name === this.name || record.state === "dead" || this.#declared.has(name)) continue;
-      if (nowMs - seen.changedMs < leaseMs * MARGIN) continue;
-      this.#declared.add(name);
-      writes.push({ key: nodeKey(name), value: { ...record, state: "dead" }, revision });
-    }
-    return writes;
   }
 
   /** Rewrites the records of this node's leases if the bucket has lost them, or if the required feature has changed. */
@@ -541,10 +485,7 @@ export class SectorLeases {
   /** Whether this incarnation of a node is alive. */
   isUp(name: string, incarnation: string): boolean {
     if (name === this.name) return incarnation === this.incarnation;
-    const seen = this.#nodes.get(name);
-    // Assume that an unknown holder is alive until its own record has been read.
-    if (seen === undefined) return true;
-    return seen.record.incarnation === incarnation && seen.record.state !== "dead";
+    return this.#nodes.isUp(name, incarnation);
   }
 
   #onNode(name: string, record: NodeRecord, revision: number, nowMs: number): void {
@@ -554,13 +495,7 @@ export class SectorLeases {
     const isRenewal =
       seen?.record.incarnation === record.incarnation && seen.record.state === record.state;
     const before = isRenewal ? [] : this.#leasesOf(name);
-    this.#untrusted.delete(name);
-    const hasRenewed =
-      seen !== undefined &&
-      (seen.hasRenewed ||
-        seen.record.beat !== record.beat ||
-        seen.record.incarnation !== record.incarnation);
-    this.#nodes.set(name, { record, revision, changedMs: nowMs, hasRenewed });
+    this.#nodes.set(name, record, revision, nowMs);
     if (name === this.name) this.#onLocalRecord(record);
     for (const leaseId of before)
       if (this.hostOf(leaseId) === undefined) this.#reportChange(leaseId);
