@@ -1,4 +1,8 @@
+import type { ThreadView } from "../../../../actors/thread/memory.ts";
+import { kindOf } from "../../../../base/coordination/topology/topology.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../../../mailbox/frame.ts";
+import * as Frame from "../../../../mailbox/frame-fields.ts";
+import { SLOT_FRAME } from "../../../../mailbox/layout.ts";
 import type { DurableName } from "./inbound-durable.ts";
 
 /** A message for a remote agent. It stays in main's custody until that node reports it finished. */
@@ -52,4 +56,20 @@ export function nothingHeld(): Held {
     sentTier: 0,
     isReturned: false,
   };
+}
+
+/** Whether the message in `slot` is a call of a named agent whose caller awaits the result. */
+export function isAwaitedCall({ custody, topology }: ThreadView, slot: number): boolean {
+  const at = slot + SLOT_FRAME;
+  return (
+    Frame.kind(custody.words, at) === FrameKind.ASK &&
+    kindOf(topology, Frame.target(custody.words, at)) === "coordinator"
+  );
+}
+
+/** Whether the message is a tell or an ask that this node sends again if it gets no report. */
+export function isResent(view: ThreadView, { slot, isSentCall }: Held): boolean {
+  const kind = view.custody.kindOf(slot);
+  const isMessage = kind === FrameKind.TELL || kind === FrameKind.ASK;
+  return isMessage && !isSentCall && !isAwaitedCall(view, slot);
 }

@@ -385,16 +385,16 @@ export class NodeEndpoint {
           this.gateway.inbound.take(node, message[1], offsetMs);
           break;
         case NodeKind.DONE:
-          this.gateway.done(node, message[1]);
+          this.gateway.reports.done(node, message[1]);
           break;
         case NodeKind.BACK:
-          this.gateway.onReturned(node, message[1]);
+          this.gateway.reports.onReturned(node, message[1]);
           break;
         case NodeKind.DIVERGED:
           this.#compareDiverged(message[1], message[2]);
           break;
         case NodeKind.ANSWER:
-          this.gateway.onAnswer(node, message[1], message[2], message[3], message[4]);
+          this.gateway.reports.onAnswer(node, message[1], message[2], message[3], message[4]);
           break;
         case NodeKind.GOSSIP:
           this.#readGossip(node, message[1], offsetMs);

@@ -53,7 +53,7 @@ async function node(behavior: Partial<Behavior>, other?: string) {
   const receive = (from: string, messages: readonly NodeMessage[]): void => {
     for (const message of messages) {
       if (message[0] === NodeKind.MESSAGES) gateway.inbound.take(from, message[1], 0);
-      if (message[0] === NodeKind.DONE) gateway.done(from, message[1]);
+      if (message[0] === NodeKind.DONE) gateway.reports.done(from, message[1]);
     }
     main.commitCycle();
     threads.settle();
