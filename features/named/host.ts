@@ -165,7 +165,7 @@ export class NamedHost implements NamedRouter {
   onSpared(row: number): void {
     const activation = this.#directory.at(row);
     // The run's outcome is then stored even if it changes nothing. Otherwise the parent's replay would repeat the run.
-    if (activation !== undefined) openRunOf(activation)?.amend({ wasSuspended: true });
+    if (activation !== undefined) openRunOf(activation)?.storage.amend({ wasSuspended: true });
   }
 
   onAborted(row: number, slot: number): void {
@@ -245,7 +245,7 @@ export class NamedHost implements NamedRouter {
     const isOpen = this.#directory.isOpen(sector);
     if (!isOpen) await pause(this.#parts.thread, waitMs);
     try {
-      await Promise.all(agents.map(({ awaiting }) => (awaiting?.run as Run)?.flushSoon()));
+      await Promise.all(agents.map(({ awaiting }) => (awaiting?.run as Run)?.storage.flushSoon()));
       await this.#parts.writeBehind.flush(agents);
       return { isComplete: isOpen, checked: agents.length };
     } catch (error) {

@@ -108,6 +108,6 @@ export class RowStalls {
 function leastAdvancedFirst(a: Run, b: Run): number {
   const isChild = ({ transaction }: Run): number =>
     Number(fieldsOf(transaction.header).parentRun !== undefined);
-  const startedMs = ({ log }: Run): number => log?.record.startedMs ?? 0;
+  const startedMs = ({ storage }: Run): number => storage.log?.record.startedMs ?? 0;
   return isChild(a) - isChild(b) || startedMs(b) - startedMs(a);
 }

@@ -28,7 +28,7 @@ export class AnswerEvents {
   /** The events that earlier attempts of the run received, and that this attempt must replay. */
   recorded(): LlmEvent[] {
     const run = this.#run;
-    const parts = run.entriesIn(this.#entry.position);
+    const parts = run.tree.entriesIn(this.#entry.position);
     // The answer did not finish and will be requested again. No step depended on its last events, so discard them.
     if (this.#entry.order === undefined)
       for (const part of parts) if (part.name === REST) run.outcomes.note(part, false, []);
@@ -44,7 +44,7 @@ export class AnswerEvents {
 
   /** Ends the recording. Call this before the answer's outcome is written to the history. */
   end(hasResult: boolean): void {
-    if (!hasResult || this.#run.entriesIn(this.#entry.position).length > 0) this.#write(REST);
+    if (!hasResult || this.#run.tree.entriesIn(this.#entry.position).length > 0) this.#write(REST);
     this.#run.beforeOperation?.delete(this.#onOperation);
   }
 
@@ -52,7 +52,7 @@ export class AnswerEvents {
     const run = this.#run;
     if (this.#unwritten.length === 0 || run.transaction.isOver) return;
     const part = run.add(this.#entry.position, "model", name);
-    run.entriesIn(this.#entry.position).push(part);
+    run.tree.entriesIn(this.#entry.position).push(part);
     run.outcomes.note(part, false, this.#unwritten);
     this.#unwritten = [];
   }

@@ -112,8 +112,8 @@ export class Children {
 
   /** The idempotency key of an entry's child. */
   keyOf({ child, id, position, stops }: Entry): string {
-    const { log, id: runId } = this.#run;
-    const first = `${id ?? `${runId} ${position}`} ${log?.record.keySuffix ?? 0}`;
+    const { storage, id: runId } = this.#run;
+    const first = `${id ?? `${runId} ${position}`} ${storage.log?.record.keySuffix ?? 0}`;
     return child?.key ?? (stops === undefined ? first : `${first} ${stops}`);
   }
 
@@ -182,7 +182,7 @@ export class Children {
     // child's result as an ordinary one.
     entry.isStopping = true;
     run.touch(entry);
-    await run.flushSoon();
+    await run.storage.flushSoon();
     const reply = await this.request(entry, true);
     const hasFinished = typeof reply === "object" && reply !== null && "result" in reply;
     entry.isStopping = undefined;

@@ -9,7 +9,7 @@ const seeds = new WeakMap<Transaction, string>();
 
 interface SeededRun {
   readonly stored: StoredRun | undefined;
-  amend(fields: Partial<RunRecord>): void;
+  readonly storage: { amend(fields: Partial<RunRecord>): void };
 }
 
 /** The seed of `ctx.random`, if an attempt has needed one. */
@@ -25,6 +25,6 @@ export function seedOf(transaction: Transaction): string {
   const { newSecret, random } = transaction.cell.host.thread.ports;
   const seed = newSecret?.() ?? `${random.next()} ${random.next()}`;
   seeds.set(transaction, seed);
-  run?.amend({ seed });
+  run?.storage.amend({ seed });
   return seed;
 }

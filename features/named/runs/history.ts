@@ -31,7 +31,12 @@ const BURST = 256;
 export interface HistoryRun extends ReplayedRun {
   readonly history: RunHistory;
   readonly starter: { start(wait: Wait): void };
-  readonly outcomes: { outcomeOf(entry: Entry): unknown };
+  readonly outcomes: {
+    outcomeOf(entry: Entry): unknown;
+    record(wait: Wait, isError: boolean, value: unknown): void;
+  };
+  readonly storage: { firstDateMs(step: Entry | undefined): number };
+  readonly checks: { onOtherArguments(entry: Entry): void };
   readonly changes: ChangeWatch | undefined;
   readonly departure: MeshError | undefined;
   readonly displaced: Set<string> | undefined;
@@ -42,10 +47,7 @@ export interface HistoryRun extends ReplayedRun {
   readonly stored: StoredRun | undefined;
   add(parent: number, type: Entry["type"], name: string): Entry;
   touch(entry: Entry): void;
-  record(wait: Wait, isError: boolean, value: unknown): void;
-  onOtherArguments(entry: Entry): void;
   within<T>(step: WatchedStep | undefined, work: () => T): T;
-  firstDateMs(step: Entry | undefined): number;
   wallMs(): number;
   later(delayMs: number, onTimer: () => void): () => void;
   nudge(): void;
@@ -230,7 +232,7 @@ export class RunHistory {
   dateMs(): number {
     const run = this.#run;
     const entry = this.#latest;
-    if (entry === undefined) return run.firstDateMs(this.#step);
+    if (entry === undefined) return run.storage.firstDateMs(this.#step);
     if (entry.dateMs === undefined) {
       // The earlier attempt may have read the date without storing it, right after this outcome.
       const earlierMs = this.#isLatestReplayed && run.wasCutOff ? entry.endedMs : undefined;
@@ -292,7 +294,7 @@ export class RunHistory {
     const isLoose = entries[0].order === undefined && !isEffect(entries[0].type);
     if (same < 0 && !isLoose && !this.#run.varying?.has(key)) return false;
     const [entry] = entries.splice(Math.max(0, same), 1);
-    if (same < 0 && !isLoose) this.#run.onOtherArguments(entry);
+    if (same < 0 && !isLoose) this.#run.checks.onOtherArguments(entry);
     wait.entry = entry;
     this.#departures?.begun.delete(entry);
     wait.operation.onPaired?.(entry);
@@ -325,7 +327,7 @@ export class RunHistory {
   }
 
   /**
-   * Records the outcome of a started operation. The action may get it at once, unless `Run.record` sets `isWriting`.
+   * Records the outcome of a started operation. The action may get it at once, unless `RunStorage.writeOutcome` sets `isWriting`.
    */
   settle(wait: Wait, isError: boolean, value: unknown): void {
     if (wait.deliver !== undefined || this.#isSuspended || this.#isCutOff) return;
@@ -343,7 +345,7 @@ export class RunHistory {
       }
       entry.order = ++this.#lastOrder;
       this.#settled.push(wait);
-      this.#run.record(wait, isError, value);
+      this.#run.outcomes.record(wait, isError, value);
     }
     this.continue();
   }

@@ -51,8 +51,8 @@ export class OperationStarter {
     this.#starts = [];
     let mustWrite = false;
     for (const wait of waits) mustWrite = this.#prepare(wait) || mustWrite;
-    if (!mustWrite || !this.#run.writesRows) {
-      if (mustWrite) void this.#run.flushSoon();
+    if (!mustWrite || !this.#run.storage.writesRows) {
+      if (mustWrite) void this.#run.storage.flushSoon();
       for (const wait of waits) this.#launch(wait, wait.operation.start);
       return;
     }
@@ -69,15 +69,17 @@ export class OperationStarter {
       }
       this.startOperations();
     };
-    const fault = this.#run.log === undefined ? this.#parts.thread.journal?.fault : undefined;
+    const fault =
+      this.#run.storage.log === undefined ? this.#parts.thread.journal?.fault : undefined;
     // If the disk is failing and the run is not stored yet, give its waiting caller the error now, before any effect
     // happens.
     const isRefused =
       fault !== undefined && !isOneWay(this.#parts.thread, this.#run.transaction.cell);
-    (isRefused ? Promise.reject(fault) : this.#run.flush()).then(
+    (isRefused ? Promise.reject(fault) : this.#run.storage.flush()).then(
       () =>
         then(
-          (wait) => this.#run.log?.legacy?.outcomeOf(wait.entry?.id) ?? wait.operation.start(wait),
+          (wait) =>
+            this.#run.storage.log?.legacy?.outcomeOf(wait.entry?.id) ?? wait.operation.start(wait),
         ),
       (error) => then(() => Promise.reject(error)),
     );
@@ -106,7 +108,7 @@ export class OperationStarter {
     if (isNew && (this.#run.isRun || type === "step" || type === "tool"))
       entry.id ??= this.#idOf(entry, history);
     // The called agent stores this id, so it must reveal nothing of an ordinary action's arguments.
-    else if (isNew && (type === "call" || operation.changesAgents) && this.#run.writesRows)
+    else if (isNew && (type === "call" || operation.changesAgents) && this.#run.storage.writesRows)
       entry.id ??= digestOf(`${this.#run.id} ${entry.position}`);
     if (this.#run.isKept) operation.prepare?.(entry);
     if (isEffectful && entry.order === undefined) history.actOn(entry, wait.askedAfter);
@@ -159,7 +161,8 @@ export class OperationStarter {
         continue;
       }
       // Store the failed run, so that its next attempt knows that this call was sent.
-      if (this.#prepare(wait) && hasFailed && this.#run.writesRows) this.#run.openLog();
+      if (this.#prepare(wait) && hasFailed && this.#run.storage.writesRows)
+        this.#run.storage.openLog();
       this.#launch(wait, startLate);
     }
   }

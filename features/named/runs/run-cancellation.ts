@@ -1,7 +1,7 @@
 import { MeshError } from "../../../base/api/actor/errors.ts";
 import type { Transaction } from "../transaction.ts";
+import type { RunStorage } from "./run-storage.ts";
 import type { Entry, RunRecord } from "./stored/records.ts";
-import type { RunLog } from "./stored/run-log.ts";
 
 /** What a cancellation needs of its run. */
 interface CancelledRun {
@@ -10,10 +10,7 @@ interface CancelledRun {
     readonly entries: readonly Entry[];
     interrupt(error: MeshError, isFinal: boolean): void;
   };
-  readonly log: RunLog | undefined;
-  openLog(): RunLog;
-  amend(fields: Partial<RunRecord>): void;
-  flushSoon(): Promise<void>;
+  readonly storage: Pick<RunStorage, "log" | "openLog" | "amend" | "flushSoon">;
 }
 
 /** Cancels a run, and stores that, so that a replay gets each cancellation at the same place. */
@@ -48,14 +45,14 @@ export class RunCancellation {
    */
   cancel(verdict?: RunRecord): void {
     if (this.#run.transaction.isOver || (this.isCancelled && verdict === undefined)) return;
-    const log = this.#run.openLog();
+    const log = this.#run.storage.openLog();
     if (verdict !== undefined) log.addRecord(verdict);
     if (!this.isCancelled) {
       this.isCancelled = true;
-      this.#run.amend({ isCancelled: true, cancelledBy: verdict?.action });
+      this.#run.storage.amend({ isCancelled: true, cancelledBy: verdict?.action });
       this.#run.history.interrupt(this.#cancelled(), true);
     }
-    void this.#run.flushSoon();
+    void this.#run.storage.flushSoon();
   }
 
   /**
@@ -65,17 +62,17 @@ export class RunCancellation {
   cancelByCommand(cancelNumber: number | undefined): void {
     this.cancel();
     if (cancelNumber === undefined || this.#run.transaction.isOver) return;
-    if (cancelNumber <= (this.#run.openLog().record.cancelNumber ?? 0)) return;
+    if (cancelNumber <= (this.#run.storage.openLog().record.cancelNumber ?? 0)) return;
     const cancellations = this.#deliveredCancellations + 1;
-    this.#run.amend({ cancelNumber, cancellations, cancelledBy: undefined });
+    this.#run.storage.amend({ cancelNumber, cancellations, cancelledBy: undefined });
     this.#run.history.interrupt(this.#cancelled(), true);
-    void this.#run.flushSoon();
+    void this.#run.storage.flushSoon();
   }
 
   /** Notes that the action gets a cancellation or its deadline. Returns the action that has cancelled it, if any. */
   onInterrupted(isCancellation: boolean): string {
-    if (isCancellation) return this.#run.log?.record.cancelledBy ?? "";
-    this.#run.amend({ isPastDeadline: true });
+    if (isCancellation) return this.#run.storage.log?.record.cancelledBy ?? "";
+    this.#run.storage.amend({ isPastDeadline: true });
     return "";
   }
 

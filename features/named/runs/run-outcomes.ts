@@ -4,11 +4,20 @@ import { copyThrown, isOwnError } from "../../../base/api/secrets/error-copy.ts"
 import { leftOut, type UseHandler, withUseHandler } from "../../../mailbox/values/stand-ins.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import type { Transaction } from "../transaction.ts";
-import type { ChangeWatch, WatchedStep } from "./changes/change-watch.ts";
+import { type ChangeWatch, fieldsReadBy, type WatchedStep } from "./changes/change-watch.ts";
 import { dropFormerChanges } from "./changes/run-1-changes.ts";
 import { encodeChanges } from "./changes/stored-changes.ts";
+import { forgetTimers } from "./entry-timers.ts";
+import type { Wait } from "./operation.ts";
+import type { RunStorage } from "./run-storage.ts";
 import { encodePartially } from "./stored/partial-results.ts";
-import { type Entry, MAX_OUTCOME_BYTES } from "./stored/records.ts";
+import {
+  type Entry,
+  isEffect,
+  MAX_ENTRIES,
+  MAX_HISTORY_BYTES,
+  MAX_OUTCOME_BYTES,
+} from "./stored/records.ts";
 import type { StoredErrors } from "./stored/stored-errors.ts";
 
 interface OutcomeParts {
@@ -21,10 +30,15 @@ interface RecordingRun {
   readonly transaction: Transaction;
   readonly changes: ChangeWatch | undefined;
   readonly changedBy: Set<Entry>;
+  readonly tree: { allIn(step: Entry): Set<Entry> };
+  readonly storage: Pick<RunStorage, "log" | "writeOutcome">;
+  readonly isRecorded: boolean;
+  readonly size: number;
   bytes: number;
+  hasSeenError: boolean;
+  wallMs(): number;
   touch(entry: Entry): void;
   refuse(code: string, problem: string): MeshError;
-  allIn(step: Entry): Set<Entry>;
 }
 
 /** A step or tool, whose changes are watched. */
@@ -86,6 +100,35 @@ export class RunOutcomes {
     return this.#run.refuse(code, text);
   };
 
+  /** Notes the outcome of an operation in its entry, and has it written. */
+  record(wait: Wait, isError: boolean, value: unknown): void {
+    const run = this.#run;
+    const entry = wait.entry as Entry;
+    const { type } = entry;
+    run.hasSeenError ||= isError;
+    const isTaken = type === "receive" && value !== undefined;
+    entry.isFinal = !isError && (isTaken || (isEffect(type) && !entry.isUnchanged));
+    forgetTimers(entry);
+    // A retry of the run makes a new request, unless it keeps a task's agent.
+    if (entry.requestKey !== undefined && entry.assignedTo === undefined)
+      entry.requestKey = undefined;
+    const hasRoom =
+      run.isRecorded && run.size <= 2 * MAX_ENTRIES && run.bytes <= 2 * MAX_HISTORY_BYTES;
+    if (hasRoom) this.note(entry, isError, value);
+    if (hasRoom && (type === "step" || type === "tool")) {
+      this.noteChanges(wait);
+      const reads = fieldsReadBy(wait.watched);
+      if (reads.length > 0) entry.reads = reads;
+    }
+    if (!hasRoom) {
+      // This history will never be replayed, so drop its entries to keep it from growing without limit.
+      if (run.storage.log === undefined) wait.history.entries.length = 0;
+      return;
+    }
+    entry.endedMs = run.wallMs();
+    run.storage.writeOutcome(wait);
+  }
+
   /** Puts a value or an error into an entry. */
   note(entry: Entry, isError: boolean, value: unknown): void {
     const { codec, errors } = this.#parts;
@@ -116,7 +159,7 @@ export class RunOutcomes {
   /** The same between the attempts of a step, which then has the changes of the steps inside it. */
   noteFailedChanges(wait: ChangingWait): void {
     this.noteChanges(wait);
-    for (const inner of this.#run.allIn(wait.entry as Entry)) {
+    for (const inner of this.#run.tree.allIn(wait.entry as Entry)) {
       dropFormerChanges(inner);
       inner.changeList &&= undefined;
       this.#run.touch(inner);

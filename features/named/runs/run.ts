@@ -1,14 +1,12 @@
 import { getEventListeners } from "node:events";
 import { MeshError } from "../../../base/api/actor/errors.ts";
-import { argumentsOf, type Call } from "../../../base/api/named/call.ts";
 import type { RunEntryType } from "../../../base/api/named/runs.ts";
 import type { RunningStep } from "../../../base/api/named/steps.ts";
 import { errorText } from "../../../base/coordination/primitives/values.ts";
 import { wallNowMs } from "../../../base/platform/clock.ts";
 import { afterMicrotasks } from "../../../base/platform/scheduler.ts";
-import { FrameKind } from "../../../mailbox/frame.ts";
 import { detachTurn, handleAbort } from "../caller-ties.ts";
-import { fieldsOf, withoutHeader } from "../calls/call-header.ts";
+import { fieldsOf } from "../calls/call-header.ts";
 import type { EventHost } from "../events/event-host.ts";
 import type { Mistakes } from "../mistakes.ts";
 import type { StateCodec } from "../state/state-codec.ts";
@@ -17,37 +15,27 @@ import { ActionScope } from "../tables/action-scope.ts";
 import { committedRows } from "../tables/row-reader.ts";
 import type { TableReader } from "../tables/table-reads.ts";
 import type { Transaction } from "../transaction.ts";
-import { type ChangeWatch, fieldsReadBy, type WatchedStep } from "./changes/change-watch.ts";
+import type { ChangeWatch, WatchedStep } from "./changes/change-watch.ts";
 import { ScheduleIds } from "./changes/schedule-ids.ts";
 import type { Rows } from "./changes/stored-changes.ts";
 import { Children } from "./children.ts";
-import { ambiguousStepError, displacedEntryError, missingEntryError } from "./departure-errors.ts";
+import { ambiguousStepError, displacedEntryError } from "./departure-errors.ts";
 import { Departures } from "./departures.ts";
-import { forgetTimers, isTimer } from "./entry-timers.ts";
-import { drawnSeedOf, firstDates } from "./first-values.ts";
+import { EntryTree } from "./entry-tree.ts";
+import { firstDates } from "./first-values.ts";
 import { RunHistory } from "./history.ts";
-import { firstRecord, ordinaryRecord, reopenedRecord } from "./opening-records.ts";
 import type { Operation, Wait } from "./operation.ts";
 import { OperationStarter } from "./operation-starter.ts";
 import type { CustodyLog } from "./ordinary/custody-log.ts";
-import type { CustodyLogs } from "./ordinary/custody-logs.ts";
 import type { OpenCall } from "./ordinary/open-call.ts";
-import { earlyFailureError, otherPathError } from "./ordinary/rerun-errors.ts";
-import { ACCEPT_OR_CANCEL, RetryCheck } from "./retry-check.ts";
-import { rollBack } from "./rollback.ts";
+import { earlyFailureError } from "./ordinary/rerun-errors.ts";
+import { ReplayChecks } from "./replay-checks.ts";
+import type { RetryCheck } from "./retry-check.ts";
 import { RunCancellation } from "./run-cancellation.ts";
-import {
-  checkAwaited,
-  checkCode,
-  checkHeldBack,
-  checkHeldCalls,
-  checkReplayedState,
-  reportOtherArguments,
-  stateDigestOf,
-} from "./run-mistakes.ts";
+import { checkAwaited, checkHeldCalls } from "./run-mistakes.ts";
 import { RunOutcomes } from "./run-outcomes.ts";
+import { RunStorage, type StorageParts } from "./run-storage.ts";
 import { keepingFor } from "./run-triggers.ts";
-import { inputOf } from "./schema-output.ts";
 import { RunSignals } from "./signals.ts";
 import { keyOf } from "./stored/kept-runs.ts";
 import {
@@ -56,15 +44,10 @@ import {
   isEffect,
   isReceipt,
   keyedRunId,
-  MAX_ENTRIES,
-  MAX_HISTORY_BYTES,
-  MAX_ORDINARY_BYTES,
   RUN_FORMAT,
-  type RunCall,
   type RunRecord,
   type StoredRun,
 } from "./stored/records.ts";
-import { ENTRY_BYTES, type LogParts, RunLog } from "./stored/run-log.ts";
 import type { StoredErrors } from "./stored/stored-errors.ts";
 
 /** A wait of at least this long is written when it begins, so that a replay waits only for the rest, ms. */
@@ -76,11 +59,10 @@ const SUSPENDED = new Error("the run was suspended");
 const invoke = (listener: () => void): void => listener();
 
 /** The dependencies of {@link Run}. */
-export interface RunParts extends LogParts {
+export interface RunParts extends StorageParts {
   readonly errors: StoredErrors;
   readonly mistakes: Mistakes;
   readonly events: Pick<EventHost, "emit">;
-  readonly custodyLogs: CustodyLogs;
   /** Called when an action can be cancelled (`isNew`), and when it has become a run. */
   readonly onRun: (run: Run, isNew: boolean) => void;
   /** Called when a run begins a long wait. */
@@ -108,6 +90,9 @@ export function runOf(parts: RunParts, transaction: Transaction): Run {
 export class Run {
   readonly transaction: Transaction;
   readonly history: RunHistory;
+  readonly tree: EntryTree;
+  readonly storage: RunStorage;
+  readonly checks: ReplayChecks = new ReplayChecks(this);
   readonly starter: OperationStarter;
   readonly outcomes: RunOutcomes;
   readonly cancellation: RunCancellation = new RunCancellation(this);
@@ -134,8 +119,6 @@ export class Run {
   isRun = false;
   /** Whether the history is written for a later attempt. That is so for a run, and for some ordinary actions. */
   isKept = false;
-  /** Set if the history is or was kept in custody. */
-  custodyLog: CustodyLog | undefined = undefined;
   /** The open calls that the action has made as an ordinary one. An interruption stops them, and waits for their answers. */
   readonly ordinaryCalls: Set<OpenCall> = new Set();
   /** Set in a retry whose agent's state has changed. */
@@ -172,16 +155,8 @@ export class Run {
   changes: ChangeWatch | undefined = undefined;
   readonly #parts: RunParts;
   readonly #sinceMs: number;
-  /** The history entries, grouped by the position of their enclosing step or tool (−1 for the action itself). */
-  readonly #inner = new Map<number, Entry[]>();
-  readonly #storedArguments: Uint8Array | undefined;
-  /** The record of a suspended run, until its replay has reached the same wait. */
-  #suspended: RunRecord | undefined;
   #hasNewOutcome = false;
-  /** Whether this attempt fails if it would reuse what an earlier one has done with other data. */
-  #isChecked = false;
   #id: string | undefined;
-  #log: RunLog | undefined;
   #changedBy: Set<Entry> | undefined;
   #scheduleIds: ScheduleIds | undefined;
   #children: Children | undefined;
@@ -193,14 +168,14 @@ export class Run {
     this.#parts = parts;
     this.transaction = transaction;
     this.stored = stored;
-    if (stored !== undefined && !this.#isRerun)
-      this.#storedArguments = parts.codec.copyOf(stored.call.args, "arguments");
+    this.storage = new RunStorage(parts, this);
     this.outcomes = new RunOutcomes(parts, this);
     this.starter = new OperationStarter(parts, this);
     this.#sinceMs = parts.thread.context.nowMs;
     this.isRecorded = signal === undefined && !(activation.isPrepared && kind.phases.has(action));
+    this.tree = new EntryTree(this.isRecorded);
     for (const entry of stored?.entries ?? []) {
-      this.entriesIn(entry.parent).push(entry);
+      this.tree.entriesIn(entry.parent).push(entry);
       this.bytes += ((entry.bytes ?? entry.payload)?.length ?? 0) + (entry.changeList?.length ?? 0);
       // An effect's entry is written before the effect starts, so a stored entry counts as at least one attempt.
       if (entry.seen !== undefined) entry.attempts ||= 1;
@@ -209,17 +184,14 @@ export class Run {
     const { cell } = transaction;
     this.history = new RunHistory(
       this,
-      { entries: this.entriesIn(-1), id: () => this.id, depth: 0 },
+      { entries: this.tree.entriesIn(-1), id: () => this.id, depth: 0 },
       {
-        departures: stored ? new Departures(stored, this.#hasStateChanged()) : Departures.NONE,
-        depart: (missing, instead) =>
-          this.#fail(
-            this.#isRerun
-              ? otherPathError(transaction.action, activation.name, missing)
-              : missingEntryError(transaction, missing, instead),
-          ),
-        departAmbiguous: ({ name }) => this.#fail(ambiguousStepError(transaction, name)),
-        departDisplaced: (operation) => this.#fail(displacedEntryError(transaction, operation)),
+        departures: stored
+          ? new Departures(stored, this.checks.hasStateChanged())
+          : Departures.NONE,
+        depart: (missing, instead) => this.checks.depart(missing, instead),
+        departAmbiguous: ({ name }) => this.fail(ambiguousStepError(transaction, name)),
+        departDisplaced: (operation) => this.fail(displacedEntryError(transaction, operation)),
         mayInterrupt: () => this.uncancellableSteps === 0 && this.#stopCalls(),
         onReplayed: (entry) => {
           this.hasSeenError ||= entry.error !== undefined;
@@ -228,7 +200,7 @@ export class Run {
         onInterrupted: (isFinal) => this.cancellation.onInterrupted(isFinal),
         onNewOutcome: () => {
           this.#hasNewOutcome = true;
-          this.#checkReplay();
+          this.checks.checkSuspendedState();
         },
         onWaiting: () => {
           this.#checkHeldCalls();
@@ -256,11 +228,6 @@ export class Run {
         ? digestOf(JSON.stringify([activation.name, action, call]))
         : keyedRunId(activation.name, action, key);
     return this.#id;
-  }
-
-  /** Undefined until the run has something to write. */
-  get log(): RunLog | undefined {
-    return this.#log;
   }
 
   get codec(): StateCodec {
@@ -296,19 +263,9 @@ export class Run {
     return !this.isRun && !(this.isRecorded && keyOf(this.transaction.header) !== undefined);
   }
 
-  /** Whether the history is kept in its agent's rows, and so outlasts the process. Its calls then have keys. */
-  get writesRows(): boolean {
-    return this.isRun || this.#log !== undefined || (this.isKept && this.custodyLog === undefined);
-  }
-
   /** Whether an earlier attempt was that of an ordinary action. */
-  get #isRerun(): boolean {
+  get isRerun(): boolean {
     return this.stored?.record.status === "ordinary";
-  }
-
-  /** The entries of the history, at any depth. */
-  get entries(): Entry[] {
-    return [...this.#inner.values()].flat();
   }
 
   /** Runs `work`, whose changes count as those of `step`, or else of the action. */
@@ -367,7 +324,7 @@ export class Run {
    * must then continue the history or get its outcome, instead of starting over.
    */
   get hasEffects(): boolean {
-    if (this.hasLongWait || this.#log?.record.wasSuspended) return true;
+    if (this.hasLongWait || this.storage.log?.record.wasSuspended) return true;
     // The parent may have been told that this child is stored, and would take a missing outcome for a deletion.
     if (fieldsOf(this.stored?.call.header).parentRun !== undefined) return true;
     const isChange = ({ type, isUnchanged, error }: Entry): boolean =>
@@ -378,27 +335,21 @@ export class Run {
   /** Runs an ordinary action again, whose history was kept in custody. */
   rerun(log: CustodyLog, { record }: StoredRun): void {
     this.isKept = true;
-    this.custodyLog = log;
+    this.storage.custodyLog = log;
     if (record.dateMs !== undefined) firstDates.set(this.transaction, record.dateMs);
     this.#becomeCancellable();
   }
 
   /** Continues a history from its agent's rows. `isAccepted` is true if an operator accepts what has changed since. */
   resume(stored: StoredRun, isAccepted: boolean): void {
-    const { record, call } = stored;
-    const reopened = reopenedRecord(record, this.transaction);
-    this.#setLog(this.#isRerun ? ordinaryRecord(reopened, this.wallMs()) : reopened);
-    this.custodyLog = this.#parts.custodyLogs.earlier(this.transaction.cell);
-    this.#isChecked = record.status !== "open" && this.format >= 3 && !isAccepted;
-    if (this.#isChecked && call.fields !== undefined && this.#hasStateChanged())
-      this.retryCheck = new RetryCheck(this, stored);
-    checkCode(this.mistakes, this.transaction, record);
-    if (record.status === "open" && record.wakeMs !== undefined) this.#suspended = record;
+    const { record } = stored;
+    this.storage.reopen(record);
+    this.checks.onResumed(stored, isAccepted);
     // The run was woken early. Store that, so that after a crash it does not stay suspended until its old wake time.
-    if ((record.wakeMs ?? 0) > this.wallMs()) void this.flushSoon();
+    if ((record.wakeMs ?? 0) > this.wallMs()) void this.storage.flushSoon();
     // Set this before `#becomeRun` scans the mailbox, which again has the interrupting call that cancelled the run.
     this.cancellation.isCancelled = record.isCancelled === true;
-    if (this.#isRerun) this.#keepHistory();
+    if (this.isRerun) this.#keepHistory();
     else this.#becomeRun();
     this.cancellation.redeliver(record);
   }
@@ -412,48 +363,18 @@ export class Run {
     return value;
   }
 
-  /** `ctx.now()` before the first outcome of the action, or of its `step`. */
-  firstDateMs(step: Entry | undefined): number {
-    if (step !== undefined) {
-      step.innerDateMs ??= this.wallMs();
-      this.touch(step);
-      return step.innerDateMs;
-    }
-    const record = this.#log?.record;
-    if (record?.dateMs !== undefined) return record.dateMs;
-    // A stored run may lack its date.
-    const earlierMs = this.wasCutOff ? record?.startedMs : firstDates.get(this.transaction);
-    const dateMs = earlierMs ?? this.wallMs();
-    firstDates.set(this.transaction, dateMs);
-    this.amend({ dateMs });
-    return dateMs;
-  }
-
-  /** Changes fields of the run's record, to be stored by the next write. Does nothing if the run has no record yet. */
-  amend(fields: Partial<RunRecord>): void {
-    if (this.#log !== undefined) this.#log.record = { ...this.#log.record, ...fields };
-  }
-
   /** Cancels the calls of other agents that were made inside a step, and resolves when they have ended. */
   async stopChildrenIn(step: Entry): Promise<void> {
-    const inside = this.allIn(step);
+    const inside = this.tree.allIn(step);
     await this.#children?.stopWhere((entry) => inside.has(entry));
   }
 
   /** Whether an earlier attempt was cut off while it cancelled a call inside a step, before that call's own timeout. */
   wasStoppingChildIn(step: Entry): boolean {
     if (this.stored === undefined) return false;
-    return [...this.allIn(step)].some(
+    return [...this.tree.allIn(step)].some(
       ({ isStopping, dueMs = Number.POSITIVE_INFINITY }) => isStopping && dueMs > this.wallMs(),
     );
-  }
-
-  /** The entries inside a step, at any depth. */
-  allIn({ position }: Entry): Set<Entry> {
-    const inside = new Set(this.#inner.get(position));
-    for (const entry of inside)
-      for (const each of this.#inner.get(entry.position) ?? []) inside.add(each);
-    return inside;
   }
 
   /**
@@ -473,12 +394,12 @@ export class Run {
   onIdle({ entry }: Wait, delayMs: number): void {
     if (!this.isRun || delayMs < LONG_WAIT_MS) return;
     this.hasLongWait = true;
-    this.openLog();
+    this.storage.openLog();
     if (entry !== undefined) this.touch(entry);
     this.#parts.suspensions.watch(this);
     this.#parts.onLongWait(this);
     // Wait 1 ms, so that an immediate suspension, which writes the same data, can go first.
-    this.later(1, () => this.transaction.isOver || this.flushSoon());
+    this.later(1, () => this.transaction.isOver || this.storage.flushSoon());
     if (this.transaction.sends !== undefined) afterMicrotasks(() => this.#checkHeldCalls());
   }
 
@@ -518,18 +439,8 @@ export class Run {
   }
 
   #keepHistory(): void {
-    const { thread, custodyLogs } = this.#parts;
-    const { cell, header } = this.transaction;
-    // A call with a key, an operation, and a call whose agent can move to another node outlast this process.
-    const isLocal =
-      thread.view.custody.kindOf(cell.slot) === FrameKind.ASK &&
-      keyOf(header) === undefined &&
-      !this.hasNodes;
     this.isKept = true;
-    if (isLocal && this.#log === undefined) {
-      this.custodyLog = custodyLogs.open(cell);
-      for (const entry of this.history.entries) this.touch(entry);
-    }
+    this.storage.keepInCustodyIfLocal();
     this.#becomeCancellable();
   }
 
@@ -538,7 +449,7 @@ export class Run {
     const isNew = !this.isKept;
     this.isRun = true;
     this.isKept = true;
-    if (this.#log?.record.status === "ordinary") this.#log.becomeRun(this.call());
+    this.storage.onRun();
     // A run outlives its caller's timeout, so replace a signal that this timeout has already aborted.
     if (!isAborted && cell.extras?.controller?.signal.aborted) cell.extras.controller = undefined;
     detachTurn(cell);
@@ -556,37 +467,11 @@ export class Run {
     reader: TableReader & { readonly watched: WatchedStep | undefined },
   ): RunHistory {
     const step = entry as Entry;
-    if (hasFailed) this.#rollBack(step);
-    const entries = this.entriesIn(step.position);
+    if (hasFailed) this.tree.rollBack(this, step);
+    const entries = this.tree.entriesIn(step.position);
     const depth = history.depth + 1;
     const id = (): string => step.id as string;
     return new RunHistory(this, { entries, id, depth, step, watched: reader.watched, reader });
-  }
-
-  /** The entries inside the one at `parent`. */
-  entriesIn(parent: number): Entry[] {
-    const entries = this.#inner.get(parent) ?? [];
-    // Do not keep the entries of a stream, which may run any number of steps.
-    if (!this.isRecorded) return entries;
-    this.#inner.set(parent, entries);
-    return entries;
-  }
-
-  /** Drops the outcomes and dates that are not final, inside `step` or else in the whole action. */
-  #rollBack(step?: Entry): void {
-    const entries = this.#inner.get(step?.position ?? -1) ?? [];
-    for (const entry of rollBack(entries, (dropped) => this.#rollBack(dropped))) this.touch(entry);
-    if (entries.every(({ seen }) => seen === undefined)) {
-      if (step === undefined) this.amend({ dateMs: undefined });
-      else if (step.innerDateMs !== undefined) step.innerDateMs = undefined;
-    }
-    for (const entry of entries) {
-      if (entry.order !== undefined) continue;
-      // Mark the wait as ended, so that it restarts from zero. It may be the timeout of a step that restarts too.
-      if (isTimer(entry.type)) entry.endedMs ??= this.wallMs();
-      forgetTimers(entry);
-      this.touch(entry);
-    }
   }
 
   add(parent: number, type: RunEntryType, name: string): Entry {
@@ -604,69 +489,9 @@ export class Run {
     return entry;
   }
 
+  /** Has the next write store `entry`. */
   touch(entry: Entry): void {
-    if (this.#log !== undefined) this.#log.touch(entry);
-    else if (!this.isRun) this.custodyLog?.touch(entry);
-  }
-
-  /** Called when an operation takes an entry that was recorded for other arguments. */
-  onOtherArguments(entry: Entry): void {
-    const { action, activation } = this.transaction;
-    const { type, name, isUnchanged } = entry;
-    const mayHaveEffect = (type === "call" || type === "request") && !isUnchanged;
-    if (this.#isRerun && type !== "model")
-      this.#fail(otherPathError(action, activation.name, entry));
-    else if (this.#isChecked && mayHaveEffect) {
-      const problem = `cannot be retried: its ${type} ${JSON.stringify(name)} now has other arguments than those with which it was sent; ${ACCEPT_OR_CANCEL}`;
-      this.refuse("MESH_REPLAY_DIFFERS", problem);
-    } else reportOtherArguments(this, entry);
-    // The action's own text may be the same, and that of a function that it calls another.
-    if (this.stored === undefined) return;
-    this.displaced ??= new Set();
-    this.displaced.add(entry.request as string);
-  }
-
-  /** Notes an outcome in its entry. */
-  record(wait: Wait, isError: boolean, value: unknown): void {
-    const entry = wait.entry as Entry;
-    const { type } = entry;
-    this.hasSeenError ||= isError;
-    const isTaken = type === "receive" && value !== undefined;
-    entry.isFinal = !isError && (isTaken || (isEffect(type) && !entry.isUnchanged));
-    forgetTimers(entry);
-    // A retry of the run makes a new request, unless it keeps a task's agent.
-    if (entry.requestKey !== undefined && entry.assignedTo === undefined)
-      entry.requestKey = undefined;
-    const hasRoom =
-      this.isRecorded && this.size <= 2 * MAX_ENTRIES && this.bytes <= 2 * MAX_HISTORY_BYTES;
-    if (hasRoom) this.outcomes.note(entry, isError, value);
-    if (hasRoom && (type === "step" || type === "tool")) {
-      this.outcomes.noteChanges(wait);
-      const reads = fieldsReadBy(wait.watched);
-      if (reads.length > 0) entry.reads = reads;
-    }
-    if (!hasRoom) {
-      // This history will never be replayed, so drop its entries to keep it from growing without limit.
-      if (this.#log === undefined) wait.history.entries.length = 0;
-      return;
-    }
-    entry.endedMs = this.wallMs();
-    // These outcomes need no immediate write: a called agent or custody keeps a call's answer, reads and sleeps are safe
-    // to repeat, and a signal is already stored.
-    const isAnswerKept = entry.id !== undefined || !(this.writesRows || wait.isFetched);
-    if (type === "call" ? isAnswerKept : type === "read" || isTimer(type)) return;
-    if (this.#log === undefined) {
-      void this.flushSoon();
-      // The action's next code may end the worker.
-      if (wait.isFetched) this.#parts.thread.cycle.commitBetweenCycles();
-      return;
-    }
-    wait.isWriting = true;
-    const written = (): void => {
-      wait.isWriting = false;
-      wait.history.continue();
-    };
-    this.flush().then(written, written);
+    this.storage.touch(entry);
   }
 
   /** Calls `onTimer` after `delayMs`. Returns a function that cancels the timer. */
@@ -680,88 +505,19 @@ export class Run {
     this.#parts.thread.context.nudge();
   }
 
-  /** Writes the history so far, if it has a log. Never rejects. */
-  async flushSoon(): Promise<void> {
-    const { transaction } = this;
-    if (this.#log !== undefined) await this.flush().catch(() => {});
-    else if (!this.isRun)
-      this.custodyLog?.write({
-        dateMs: firstDates.get(transaction),
-        seed: drawnSeedOf(transaction),
-      });
-  }
-
-  /** Writes the history so far to the agent's rows. Resolves and rejects as {@link RunLog.flush} does. */
-  async flush(): Promise<void> {
-    const log = this.openLog();
-    if (!this.isRun && this.bytes + this.size * ENTRY_BYTES > MAX_ORDINARY_BYTES)
-      this.amend({ isIncomplete: true });
-    await log.flush();
-  }
-
-  /** The log in the agent's rows, which this creates if there is none. */
-  openLog(): RunLog {
-    if (this.#log !== undefined) return this.#log;
-    const { originId } = this.transaction;
-    const call = this.isRun ? this.call() : { args: [], header: undefined, originId };
-    const startedMs = this.wallMs();
-    const first = { id: this.id, args: call.args, startedMs };
-    const record = firstRecord(this.#parts, this.transaction, first);
-    const log = this.#setLog(this.isRun ? record : ordinaryRecord(record, startedMs), call);
-    for (const entry of this.entries) log.touch(entry);
-    return log;
-  }
-
-  #setLog(record: RunRecord, call?: RunCall): RunLog {
-    const { transaction } = this;
-    // The run's scheduled RESUME will be due at once. Mark it as running, so that it does not wake the agent again.
-    transaction.activation.scheduledRun = transaction;
-    this.#log = new RunLog(this.#parts, transaction, record, call);
-    return this.#log;
-  }
-
-  /** The call as a run stores it. */
-  call(): RunCall {
-    const { transaction, stored, codec } = this;
-    const args = this.arguments();
-    const input = stored?.call.input ?? inputOf(transaction, codec, args);
-    return { args, header: transaction.header, originId: transaction.originId, input };
-  }
-
   /** The error with which an attempt ends that has thrown `error`. A refusal must not hide an earlier attempt's calls. */
   errorFor(error: unknown): unknown {
     const { action, activation } = this.transaction;
     this.openChecks?.forEach(invoke);
     if (this.departure !== undefined) return this.departure;
-    const skipped = this.#isRerun ? this.history.skipped(false) : undefined;
+    const skipped = this.isRerun ? this.history.skipped(false) : undefined;
     return skipped ? earlyFailureError(action, activation.name, skipped, error) : error;
-  }
-
-  /** The call's arguments, decoded again because the action may have changed its own. */
-  arguments(): unknown[] {
-    const { thread, codec } = this.#parts;
-    if (this.#storedArguments) return codec.decode(this.#storedArguments) as unknown[];
-    const { scheduled, operation, cell } = this.transaction;
-    if (scheduled !== undefined) return codec.decode(scheduled.call.args) as unknown[];
-    const large = this.#parts.largeArguments.copyFor(this.transaction.header);
-    if (large !== undefined) return large;
-    const call = operation ?? (thread.payloadReader.decodeSlot(cell.slot) as Call);
-    return argumentsOf(withoutHeader(call));
   }
 
   /** The version and a digest of its agent's committed state. */
   stateMark(): NonNullable<RunRecord["state"]> {
     const { activation, kind } = this.transaction;
     return [kind.version, digestOf(this.codec.copyOf(activation.committedState(), "state"))];
-  }
-
-  /**
-   * Whether the agent's state at this retry differs from its state at the last attempt. False after a migration, when
-   * the two cannot be compared.
-   */
-  #hasStateChanged(): boolean {
-    const before = this.stored?.record.status === "open" ? undefined : this.stored?.record.state;
-    return before?.[0] === this.transaction.kind.version && before[1] !== this.stateMark()[1];
   }
 
   /** Fails the run, because `error` keeps a replay from making the changes of a finished step or tool again. */
@@ -775,11 +531,11 @@ export class Run {
   /** Fails the run for a mistake of its code, and returns the error. `problem` continues "ACTION of AGENT". */
   refuse(code: string, problem: string): MeshError {
     const { action, activation } = this.transaction;
-    return this.#fail(new MeshError(code, `${action} of ${activation.name} ${problem}`));
+    return this.fail(new MeshError(code, `${action} of ${activation.name} ${problem}`));
   }
 
   /** Ends the turn past any `catch`. The action gets no further outcome. */
-  #fail(error: MeshError): MeshError {
+  fail(error: MeshError): MeshError {
     if (this.departure !== undefined) return this.departure;
     const { transaction } = this;
     this.departure = error;
@@ -806,29 +562,17 @@ export class Run {
     this.history.close();
     this.#end();
     this.starter.close(hasFailed);
-    if (hasFailed) this.#rollBack();
+    if (hasFailed) this.tree.rollBack(this);
   }
 
   /**
    * Ends an idle attempt without settling what the action awaits. The action never continues, and is garbage-collected.
    */
   abandon(): void {
-    const { kind, action } = this.transaction;
-    this.#checkReplay();
-    checkHeldBack(this);
-    // The next replay must still know that the code has changed, because a displaced call may follow this wait.
-    const codeHash = this.displaced ? this.stored?.record.codeHash : kind.codeHashes.get(action);
-    const digest = this.displaced ? undefined : stateDigestOf(this);
-    const waitState = digest === undefined ? digest : ([kind.version, this.size, digest] as const);
-    if (waitState ?? this.stored) this.amend({ codeHash, waitState });
+    this.checks.beforeSuspension();
     this.history.suspend();
     this.#end();
     this.transaction.cell.ownTimers?.rejectSleeps(SUSPENDED);
-  }
-
-  #checkReplay(): void {
-    if (this.#suspended !== undefined) checkReplayedState(this, this.#suspended);
-    this.#suspended = undefined;
   }
 
   #end(): void {

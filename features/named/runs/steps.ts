@@ -253,7 +253,7 @@ function confirmOwnership(run: Run, wait: Wait): Promise<void> {
   return new Promise((resolve, reject) => {
     wait.onAbort(reject);
     run.touch(wait.entry as Entry);
-    run.flush().then(resolve, reject);
+    run.storage.flush().then(resolve, reject);
   });
 }
 

@@ -44,7 +44,7 @@ export class ActionDeadline implements TimerTarget {
     const { kind } = transaction;
     const run = transaction.run as Run | undefined;
     const dueMs = Math.max(leastMs, this.#sinceMs + kind.deadlineMs);
-    if (run?.log?.record.isPastDeadline)
+    if (run?.storage.log?.record.isPastDeadline)
       this.#awaitEnd(this.#errorAt(this.#sinceMs), this.#sinceMs);
     else if (kind.definition.deadlineMs === undefined || dueMs >= Number.MAX_SAFE_INTEGER)
       this.#wakeAt(dueMs);
@@ -57,10 +57,10 @@ export class ActionDeadline implements TimerTarget {
    */
   #beginStored(run: Run | undefined, dueMs: number): void {
     const offsetMs = wallOffsetMs(this.#thread.ports.clock);
-    const storedMs = run?.log?.record.deadlineAtMs;
+    const storedMs = run?.storage.log?.record.deadlineAtMs;
     const deadlineAtMs = storedMs ?? dueMs + offsetMs;
     this.#transaction.waits.deadlineAtMs = deadlineAtMs;
-    if (storedMs === undefined) run?.amend({ deadlineAtMs });
+    if (storedMs === undefined) run?.storage.amend({ deadlineAtMs });
     if (deadlineAtMs - offsetMs <= this.#sinceMs) this.#abort(this.#sinceMs);
     else this.#wakeAt(storedMs === undefined ? dueMs : storedMs - offsetMs);
   }

@@ -345,7 +345,7 @@ export class ActionOutcomes {
       return this.#steps.runAction(next, fallback);
     }
     if (isWake(message)) return this.#failScheduled(transaction, error);
-    if (run?.log !== undefined) return this.#failRun(run, message, error);
+    if (run?.storage.log !== undefined) return this.#failRun(run, message, error);
     if (this.frameKind(cell) === FrameKind.TELL)
       this.log(activation, message, error, "a one-way call failed, and is a dead letter");
     return this.read(activation, cell, this.errorOutcome(cell, error));
@@ -388,7 +388,7 @@ export class ActionOutcomes {
     const schedule = withFirst(next.schedule, call);
     const nowMs = wallNowMs(this.#thread.ports.clock);
     const letter = this.#callIn(transaction, [activation.name]);
-    const isStored = run?.log !== undefined;
+    const isStored = run?.storage.log !== undefined;
     let fate: Fate = "dead letter";
     if (run === undefined || !needsOperator(run, error)) {
       const canBeLetter = (): boolean => isStored || fitsDeadLetter(this.#thread, letter);

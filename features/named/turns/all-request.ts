@@ -98,7 +98,7 @@ export function allRequest(parts: Parts, run: Run, call: GroupCall, name: string
       return keys;
     entry.selection = keys;
     run.touch(entry);
-    await run.flushSoon();
+    await run.storage.flushSoon();
     return keys;
   }
 

@@ -93,7 +93,7 @@ export function childTask(parts: Parts, run: Run, call: GroupCall, plain: Operat
       else entry.assignedTo = agent;
       run.children.add(wait);
       run.touch(entry);
-      await run.flushSoon();
+      await run.storage.flushSoon();
       if (wait.deliver !== undefined || run.children.isStopping(entry))
         return new Promise(() => {});
       const reply = await (entry.child === undefined
@@ -183,7 +183,7 @@ export function plainTask(parts: Parts, run: Run, call: TaskCall, plain: Operati
       while ("assignedTo" in step) {
         entry.assignedTo = step.assignedTo;
         run.touch(entry);
-        await run.flushSoon();
+        await run.storage.flushSoon();
         // The run has moved or restarted. Its next attempt may not know this assignment, and would delegate again.
         if (!transaction.cell.alive && !hasFinished) throw transaction.endedError();
         step = await request("stored", signal);

@@ -33,15 +33,17 @@ export async function ordinaryCall(
   call: Call,
   { signal, timeoutMs = CALL_TIMEOUT_MS, priority = DEFAULT_PRIORITY }: AskOptions,
 ): Promise<unknown> {
-  const { transaction, custodyLog, ordinaryCalls } = run;
+  const { transaction, ordinaryCalls } = run;
+  const { custodyLog } = run.storage;
   const { cell } = transaction;
   const entry = wait.entry as Entry;
   const wasSent = custodyLog?.hasSent(entry) === true;
-  const isRepeat = wasSent || (run.writesRows && run.stored?.entries.includes(entry) === true);
+  const isRepeat =
+    wasSent || (run.storage.writesRows && run.stored?.entries.includes(entry) === true);
   if (!isRepeat) signal?.throwIfAborted();
   const open = new OpenCall(Number(isRepeat));
   const stop = (): void => open.stop();
-  const isKeyed = !wasSent && run.writesRows;
+  const isKeyed = !wasSent && run.storage.writesRows;
   const kept: KeptAskOptions = {
     onOpen: isKeyed ? undefined : (id) => custodyLog?.noteAsk(entry, id),
     onSent: (recall) => open.onSent(recall),

@@ -33,7 +33,7 @@ export async function outlastTrouble<T>(
       return await request();
     } catch (error) {
       // Only a run continues after a stop.
-      const mayRetry = run.isRun || (run.writesRows && !run.isMeshStopping);
+      const mayRetry = run.isRun || (run.storage.writesRows && !run.isMeshStopping);
       const isWanted = mayRetry && !run.transaction.isOver && wait.deliver === undefined;
       if (!isWanted || !(isRepeatable ? isChildTrouble : isTrouble)(run, error)) throw error;
     }

@@ -20,7 +20,7 @@ import type { TimedChange } from "./stored-changes.ts";
 
 /** What this file needs of a `Run`. */
 interface OverlappingRun extends FormerRun {
-  entriesIn(parent: number): Entry[];
+  readonly tree: { entriesIn(parent: number): Entry[] };
   failRestoring(entry: Entry, error: unknown): void;
 }
 
@@ -39,8 +39,8 @@ export class FormerOverlap {
     this.#run = run;
     this.#entry = entry;
     const { seen = 0, position, parent } = entry;
-    const finished = run.entriesIn(parent).filter(({ order = 0 }) => order > seen);
-    const result = lastResultOf(run, run.entriesIn(parent), seen);
+    const finished = run.tree.entriesIn(parent).filter(({ order = 0 }) => order > seen);
+    const result = lastResultOf(run, run.tree.entriesIn(parent), seen);
     if (result === undefined) {
       this.#contested = finished.flatMap((sibling) => ownChangesOf(run.codec, sibling) ?? []);
       return;

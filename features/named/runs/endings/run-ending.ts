@@ -135,7 +135,7 @@ function earliestPurgeMs(kept: readonly RunRecord[], clock: Clock): number {
 export function finishRun(parts: LogParts, last: Transaction, result: unknown): void {
   const { activation, action, kind } = last;
   const run = last.run as Run | undefined;
-  const log = run?.log?.isStored ? run.log : undefined;
+  const log = run?.storage.log?.isStored ? run.storage.log : undefined;
   if (run !== undefined) tellParent(parts, last, run);
   if (run !== undefined && kind.signals !== undefined && log !== undefined) {
     deadLetterSignals(parts, last, run.id, run.signals.waiting);
@@ -179,7 +179,7 @@ function writeResult(
   const run = last.run as Run | undefined;
   const nowMs = wallNowMs(parts.thread.ports.clock);
   const origin = originOfCall(last, action);
-  const isOneWay = run?.log?.record.isOneWay === true;
+  const isOneWay = run?.storage.log?.record.isOneWay === true;
   const record: RunRecord = {
     id: run?.id ?? keyedRunId(activation.name, action, keyOf(header) as string),
     format: RUN_FORMAT,
@@ -226,7 +226,7 @@ function leaveAbsentRecord(parts: LogParts, last: Transaction, result: unknown):
  */
 function tellParent(parts: LogParts, last: Transaction, run: Run): void {
   const { parentRun, address } = fieldsOf(run.transaction.header);
-  const isUnheard = run.log?.record.wasSuspended && isOneWay(parts.thread, last.cell);
+  const isUnheard = run.storage.log?.record.wasSuspended && isOneWay(parts.thread, last.cell);
   if (!isUnheard || parentRun === undefined || address === undefined) return;
   sendAtCommit(parts, last, noticeMessage(address, parentRun));
 }
@@ -243,7 +243,7 @@ function sendAtCommit({ thread }: LogParts, last: Transaction, message: Call): v
 
 /** Keeps an idle run open without a turn, until `wakeMs` (since the epoch). */
 export function suspendRun(parts: LogParts, last: Transaction, run: Run, wakeMs: number): void {
-  const log = run.log as RunLog;
+  const log = run.storage.log as RunLog;
   const next: RunRecord = {
     ...log.record,
     wakeMs,
@@ -300,7 +300,7 @@ export function fateOf(run: Run, error: unknown, hasCaller: boolean): Fate {
   // failed.
   if (parentRun !== undefined && run.cancellation.isCancelled) return "dead letter";
   const isRetriedByCaller =
-    idempotencyKey !== undefined && !isOrdinaryCall && !run.log?.record.isOneWay;
+    idempotencyKey !== undefined && !isOrdinaryCall && !run.storage.log?.record.isOneWay;
   // A run that was a dead letter before this attempt becomes a dead letter again.
   const wasDead = run.stored?.record.status === "failed" && !run.stored.record.expiresMs;
   return !wasDead && (hasCaller || isRetriedByCaller) ? "none" : "dead letter";
@@ -308,7 +308,7 @@ export function fateOf(run: Run, error: unknown, hasCaller: boolean): Fate {
 
 /** Keeps the history of an ordinary action that has failed, for as long as its call may be resent. */
 export function failOrdinary(parts: LogParts, last: Transaction, run: Run): void {
-  const log = run.log as RunLog;
+  const log = run.storage.log as RunLog;
   const nowMs = run.wallMs();
   const expiresMs = nowMs + RESEND_WINDOW_MS;
   const record = { ...log.record, updatedMs: nowMs, entries: run.size, expiresMs };
@@ -331,7 +331,7 @@ export function failRun(
   error: unknown,
   fate: Fate,
 ): void {
-  const log = run.log as RunLog;
+  const log = run.storage.log as RunLog;
   const nowMs = run.wallMs();
   const keepMs = fate === "none" ? keepMsOf(run) : Number.POSITIVE_INFINITY;
   const waiting = run.signals.untouched;
@@ -356,7 +356,7 @@ export function failRun(
     bytes: status === "retrying" ? run.bytes : undefined,
     scheduleIds:
       keepMs > 0
-        ? reserveScheduleIds(parts.codec, last, log.record.scheduleIds, run.entries)
+        ? reserveScheduleIds(parts.codec, last, log.record.scheduleIds, run.tree.all)
         : undefined,
   };
   // Signals wait for a scheduled retry. Any other attempt may never come.
@@ -384,7 +384,7 @@ function deadLetterRun(parts: LogParts, last: Transaction, run: Run, record: Run
   const letterOf = (args: unknown[]): Call => callOf(activation.name, header, record.action, args);
   // The dead letter shows the arguments only for the operator, so they may be left out. A replay uses the run's stored
   // ones.
-  const letter = letterOf(run.arguments());
+  const letter = letterOf(run.storage.arguments());
   const fitting = fitsDeadLetter(parts.thread, letter) ? letter : letterOf([]);
   last.whenCommitted(() => deadLetterCall(parts.thread, activation.row, fitting));
 }
@@ -408,10 +408,10 @@ function undoCancellation(run: Run, [mark, ...rejected]: Entry[]): void {
  */
 function failedCall({ thread }: LogParts, run: Run, error: unknown): RunCall | undefined {
   const isChild = fieldsOf(run.transaction.header).parentRun !== undefined;
-  const fields = hasSeenState(run) ? fieldDigestsFor(run, run.entries) : run.stored?.call.fields;
+  const fields = hasSeenState(run) ? fieldDigestsFor(run, run.tree.all) : run.stored?.call.fields;
   if (!isChild && fields === undefined) return undefined;
   const reply = isChild && { errorReply: errorReply(error, thread.plan.maxPayloadBytes) };
-  return { ...run.call(), fields, ...reply };
+  return { ...run.storage.call(), fields, ...reply };
 }
 
 /** Whether the run's history agrees with the agent's present state. Otherwise it was recorded with an earlier one. */
@@ -425,7 +425,7 @@ function keepMsOf({
   awaitsMessage,
   hasEffects,
   cancellation: { isCancelled },
-  log,
+  storage: { log },
   signals,
 }: Run): number {
   const { idempotencyKey, ticket, isRunCall } = fieldsOf(transaction.header);

@@ -152,7 +152,7 @@ export class BlockedCalls {
       .filter((call) => call.frameKind === FrameKind.TELL && this.#isRepeat(run, call));
     if (repeats.length === 0) return;
     // Until the run is stored, a crash may need the repeat.
-    void run.flush().then(
+    void run.storage.flush().then(
       async () => {
         await thawed(thread);
         if (openRunOf(activation) !== run) return;
@@ -168,7 +168,7 @@ export class BlockedCalls {
   }
 
   /** Other arguments are a mistake, which the call's own turn reports. */
-  #isRepeat({ log }: Run, { message, origin }: WaitingCall): boolean {
+  #isRepeat({ storage: { log } }: Run, { message, origin }: WaitingCall): boolean {
     if (origin !== log?.record.origin) return false;
     if (fieldsOf(headerOf(message)).storedArguments !== undefined) return false;
     const { request } = log.record;

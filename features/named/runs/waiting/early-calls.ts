@@ -303,7 +303,7 @@ export class EarlyCalls {
       return true;
     }
     // A replay or dead letter of the open run would wait like a stalled call. Drop it once the run is stored as open.
-    if (!isChildNotice) await run.flushSoon();
+    if (!isChildNotice) await run.storage.flushSoon();
     await thawed(thread);
     if (during.isOver) return false;
     if (isChildNotice) run.children.onNotice();
@@ -325,7 +325,7 @@ export class EarlyCalls {
       await thawed(thread);
       const isStored = activation.runs?.byOrigin.has(origin) === true;
       // The parent takes a stored child without an outcome for a deleted one, so the outcome must be stored too.
-      if (isStored) openRunOf(activation)?.amend({ wasSuspended: true });
+      if (isStored) openRunOf(activation)?.storage.amend({ wasSuspended: true });
       const status = isStored ? statusOfOpen({}) : RUNNING;
       return !during.isOver && answerWaiting(thread, activation.row, call, status);
     }
@@ -381,8 +381,8 @@ function cancelChild(during: Transaction): void {
 
 /** Suspends a run at once, whatever it awaits, so that the next message gets the turn. */
 async function giveUpTurn(run: Run): Promise<void> {
-  await run.flushSoon();
-  if (run.log !== undefined)
+  await run.storage.flushSoon();
+  if (run.storage.log !== undefined)
     run.transaction.waits.deadline?.endTurn(new RunSuspension(run.wallMs()));
 }
 

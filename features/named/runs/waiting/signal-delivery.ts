@@ -116,7 +116,7 @@ export class SignalDelivery {
       await this.#write(run, waiting, signal, payload);
     }
     // A node that takes over the agent must have the signal, too.
-    if (run.hasNodes) await run.flush();
+    if (run.hasNodes) await run.storage.flush();
     await thawed(thread);
     // Answer before the run can end, because an action that destroys its agent deletes the signal's key.
     if (transaction.cell.alive) answerWaiting(thread, activation.row, waiting, undefined);
@@ -134,7 +134,7 @@ export class SignalDelivery {
     const { activation } = transaction;
     // After a crash the run must continue at once, so it has to be stored as open and awake.
     const stored = activation.runs?.open;
-    if (stored?.id !== run.id || stored.wakeMs !== undefined) await run.flush();
+    if (stored?.id !== run.id || stored.wakeMs !== undefined) await run.storage.flush();
     await committer.commitDuring(transaction, (side) => {
       // The sender may have withdrawn the signal meanwhile.
       if (!isWaiting(thread, activation.row, waiting)) return;

@@ -133,7 +133,8 @@ export class Suspensions {
   isBlocked(run: Run, blocks: (agent: string) => boolean): boolean {
     const { thread } = this.#parts;
     const { activation, cell } = run.transaction;
-    if (this.#retryMsOf(run, blocks) === undefined || !run.log?.isNearlyWritten) return false;
+    if (this.#retryMsOf(run, blocks) === undefined || !run.storage.log?.isNearlyWritten)
+      return false;
     if (!cell.alive || this.#parts.hasStreams(activation)) return false;
     return this.#callerUntilMs(run) <= thread.ports.clock.nowMs();
   }
@@ -203,7 +204,8 @@ export class Suspensions {
   }
 
   #try(run: Run): void {
-    const { log, transaction } = run;
+    const { transaction } = run;
+    const { log } = run.storage;
     const wakeMs = idleUntilMsOf(run);
     this.forget(run);
     if (wakeMs === undefined || log === undefined || !transaction.cell.alive) return;
@@ -223,7 +225,7 @@ export class Suspensions {
   async #tryAfterFlush(run: Run): Promise<void> {
     if (this.#flushing.has(run)) return;
     this.#flushing.add(run);
-    await run.flushSoon();
+    await run.storage.flushSoon();
     this.#flushing.delete(run);
     if (!run.transaction.isOver) this.#trySoon(run);
   }
@@ -281,5 +283,7 @@ function isHarmless({ message, origin }: WaitingCall, run: Run): boolean {
   if (isWake(message) || actionOf(message) === Verb.LOAD) return true;
   const request = requestIn(message);
   if (request !== undefined) return !request.cancels;
-  return fieldsOf(headerOf(message)).parentRun !== undefined && origin === run.log?.record.origin;
+  return (
+    fieldsOf(headerOf(message)).parentRun !== undefined && origin === run.storage.log?.record.origin
+  );
 }
