@@ -12,6 +12,8 @@ import type { Departures } from "./departures.ts";
 import { type Operation, Wait } from "./operation.ts";
 import type { StoredRun } from "./stored/records.ts";
 import { type Entry, isEffect, isReceipt } from "./stored/records.ts";
+import type { Supervision } from "./supervision.ts";
+import { matchKeyOf, UnaskedEntries } from "./unasked-entries.ts";
 import { replaceLabel } from "./wait-labels.ts";
 
 /**
@@ -53,39 +55,6 @@ export interface HistoryRun extends ReplayedRun {
   nudge(): void;
 }
 
-/** The hooks by which a run's top-level history reports to the run. The histories inside steps and tools have none. */
-export interface Supervision {
-  /**
-   * Fails the run because the code has not asked for `missing`, an effect of an earlier attempt. `instead` is what the
-   * code asks for now.
-   */
-  depart(missing: Entry, instead: Operation | undefined): void;
-  /**
-   * Fails the run because the code asks for a step whose stored outcome may be another step's. See {@link
-   * Departures.isAmbiguous}.
-   */
-  departAmbiguous(step: Operation): void;
-  /** Fails the run because the code asks for an operation whose entry another one has taken. See `Run.displaced`. */
-  departDisplaced(operation: Operation): void;
-  readonly departures: Departures;
-  /** Called when an interruption is written to the history. Returns the name for the interruption's entry. */
-  onInterrupted(isFinal: boolean): string;
-  /**
-   * Begins to stop the work that must end before an interruption, such as children, and returns whether all of it has
-   * ended. If not, the run calls `continue` when it has.
-   */
-  mayInterrupt(): boolean;
-  /** Called before the action gets the outcome of an earlier attempt. */
-  onReplayed(entry: Entry): void;
-  /** Called before the action gets an outcome that no earlier attempt had. */
-  onNewOutcome(): void;
-  /** Called when the action has all outcomes so far, and waits. */
-  onWaiting(): void;
-  /** Whether the action listens to `ctx.signal`, and so notices an interruption even if it awaits no operation. */
-  isListening(): boolean;
-  abortSignal(error: unknown): void;
-}
-
 /**
  * Records and replays the operations of one attempt of an action or a step. Outcomes are delivered one at a time, each
  * after the code has finished reacting to the previous one, so the same order always leads to the same path through the
@@ -121,8 +90,7 @@ export class RunHistory {
   readonly #supervision: Supervision | undefined;
   /** The outcomes to replay, last first. */
   readonly #recorded: Entry[];
-  /** By {@link keyOf}: the entries of earlier attempts that the code has not asked for yet. */
-  readonly #unasked = new Map<string, Entry[]>();
+  readonly #unasked: UnaskedEntries;
   /** The operations that the code has asked for, and whose recorded outcomes it has not got yet. */
   readonly #asked = new Map<Entry, Wait>();
   /**
@@ -165,11 +133,9 @@ export class RunHistory {
     this.#watched = scope.watched;
     this.#reader = scope.reader ?? run.transaction;
     this.parent = scope.step?.position ?? -1;
-    for (const entry of this.entries) {
-      const key = keyOf(entry);
-      if (this.#unasked.get(key)?.push(entry) === undefined) this.#unasked.set(key, [entry]);
+    this.#unasked = new UnaskedEntries(this.entries);
+    for (const entry of this.entries)
       this.#lastOrder = Math.max(this.#lastOrder, entry.order ?? 0, entry.seen ?? 0);
-    }
     this.#recorded = this.entries
       .filter(({ order }) => order !== undefined)
       .sort((a, b) => (b.order as number) - (a.order as number));
@@ -271,7 +237,7 @@ export class RunHistory {
     if (this.#run.departure !== undefined) return true;
     const request = entry === undefined ? operation.request?.() : undefined;
     if (request === undefined || !this.#run.displaced?.has(request)) return false;
-    if (this.#unasked.get(keyOf(operation))?.some((each) => each.request === request)) return false;
+    if (this.#unasked.like(operation).some((each) => each.request === request)) return false;
     this.#depart().departDisplaced(operation);
     return true;
   }
@@ -286,15 +252,10 @@ export class RunHistory {
    * are all for other arguments.
    */
   #pair(wait: Wait): boolean {
-    const key = keyOf(wait.operation);
-    const entries = this.#unasked.get(key);
-    if (entries === undefined || entries.length === 0) return true;
-    const request = wait.operation.request?.();
-    const same = entries.findIndex((entry) => (entry.request ?? request) === request);
-    const isLoose = entries[0].order === undefined && !isEffect(entries[0].type);
-    if (same < 0 && !isLoose && !this.#run.varying?.has(key)) return false;
-    const [entry] = entries.splice(Math.max(0, same), 1);
-    if (same < 0 && !isLoose) this.#run.checks.onOtherArguments(entry);
+    const match = this.#unasked.take(wait.operation, this.#run.varying);
+    if (typeof match === "string") return match === "new";
+    const { entry, isForOtherArguments } = match;
+    if (isForOtherArguments) this.#run.checks.onOtherArguments(entry);
     wait.entry = entry;
     this.#departures?.begun.delete(entry);
     wait.operation.onPaired?.(entry);
@@ -406,7 +367,7 @@ export class RunHistory {
     if (stored === undefined || this.#departures !== undefined) return;
     // An attempt that has ended may have given up on its unfinished steps.
     const hasEnded = (this.#step?.order ?? this.#step?.error) !== undefined;
-    const unasked = hasEnded ? [] : [...this.#unasked.values()].flat();
+    const unasked = hasEnded ? [] : this.#unasked.all;
     this.#departures = history.#departures?.inside(stored, unasked);
   }
 
@@ -575,7 +536,7 @@ export class RunHistory {
     this.#placeHeld();
     const [unpaired] = this.#held;
     if (unpaired === undefined) return;
-    const similar = this.#unasked.get(keyOf(unpaired.operation))?.[0];
+    const similar = this.#unasked.like(unpaired.operation).at(0);
     this.awaitGrace(similar ?? (this.#departures?.firstBegun as Entry));
   }
 
@@ -651,10 +612,9 @@ export class RunHistory {
    * Handles a recorded entry that the code has not asked for within the grace time: skips the entry, or fails the run.
    */
   #doWithout(missing: Entry): void {
-    const key = keyOf(missing);
-    const unasked = this.#unasked.get(key) as Entry[];
-    if (!unasked.includes(missing)) return;
-    const isUnpaired = (wait: Wait): boolean => !wait.entry && keyOf(wait.operation) === key;
+    if (!this.#unasked.like(missing).includes(missing)) return;
+    const key = matchKeyOf(missing);
+    const isUnpaired = (wait: Wait): boolean => !wait.entry && matchKeyOf(wait.operation) === key;
     const isNewRead = (wait: Wait): boolean => !wait.entry && !isEffect(wait.operation.type);
     // The code asks for the same operation with other arguments, such as the current time. Match it by name from now
     // on.
@@ -668,7 +628,7 @@ export class RunHistory {
       const [instead] = [...this.#held, ...this.#asked.values()];
       this.#depart().depart(missing, instead?.operation);
     } else {
-      unasked.splice(unasked.indexOf(missing), 1);
+      this.#unasked.remove(missing);
       this.#recorded.splice(this.#recorded.lastIndexOf(missing), 1);
     }
   }
@@ -683,8 +643,4 @@ export class RunHistory {
 /** Whether a replay fails if its code skips the entry. A skipped `receive` would lose its signal. */
 function isRequired(entry: Entry): boolean {
   return isEffect(entry.type) || isReceipt(entry);
-}
-
-function keyOf({ type, name }: Pick<Entry, "type" | "name">): string {
-  return `${type} ${name}`;
 }
