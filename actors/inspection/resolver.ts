@@ -1,7 +1,11 @@
 /** Turns any name that a person gives into the one by which the mesh reports that agent, cluster or sector. */
+
+import type { FoundChild } from "../../base/api/mesh/mesh-services.ts";
+import { refOf } from "../../base/coordination/registry/child-ref.ts";
 import { indexOfAddress, withTreeName } from "../../base/coordination/topology/address.ts";
 import { homeOfChildPath, rowOfChildPath } from "../cell/child-paths.ts";
 import { addressIn } from "../thread/addresses.ts";
+import { isMember } from "../thread/census.ts";
 import type { ThreadView } from "../thread/memory.ts";
 
 /**
@@ -16,4 +20,12 @@ export function resolveName(view: ThreadView, name: string): string {
   const inTree = withTreeName(topology, name);
   // A free place may still show the name of its last member.
   return indexOfAddress(topology, inTree) === indexOfAddress(topology, name) ? inTree : name;
+}
+
+/** See `AgentNames.findChild`; for this node's children. */
+export function findChild(view: ThreadView, name: string): FoundChild | undefined {
+  const { topology, registry, routes } = view;
+  const row = indexOfAddress(topology, resolveName(view, name));
+  if (row < topology.spawnBase || !isMember(view, row)) return undefined;
+  return { ref: refOf(topology, registry, row), row, home: routes.homeOf(row) };
 }

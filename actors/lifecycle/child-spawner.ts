@@ -3,6 +3,7 @@ import { STOPPED } from "../../base/coordination/registry/agent-state.ts";
 import { refOf } from "../../base/coordination/registry/child-ref.ts";
 import { seedProfile } from "../../base/coordination/registry/profile.ts";
 import { FLAG_LOST } from "../../base/coordination/registry/registry.ts";
+import { RouteMark } from "../../base/coordination/routing/routes.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
 import type { BootWaits } from "../thread/boot-waits.ts";
@@ -77,9 +78,11 @@ export class ChildSpawner {
     this.#cells.children.add(parent.self, index);
     parent.recordEffects()?.children.add(index);
     seedProfile(view.registry, index, view.registry.class[parent.self]);
-    // The row's last child may have had another policy, and failures of its own.
+    // The row's last child may have had another policy, failures of its own, and a freeze.
     this.#hooks.supervisor.clearFailures(index);
     view.lastErrors.clear(index);
+    if ((view.routes.marks[index] & RouteMark.FROZEN) !== 0)
+      Atomics.and(view.routes.marks, index, ~RouteMark.FROZEN);
     this.#starter.clearCounts(index);
     this.#stopper.nameChild(index, name);
     const bornIn = parent.isLoading ? Number.NaN : parent.turn || 0;

@@ -238,6 +238,8 @@ export interface TapRequest {
   readonly verb: "tap" | "untap";
   readonly id: string;
   readonly agent: number | string;
+  /** The row of a child, if the request comes from another node, and so is sent to its ancestor. */
+  readonly childRow?: number | undefined;
 }
 
 /** The reply to `tap`. */

@@ -227,16 +227,27 @@ export class Selector {
 
   /** Splits the agents of a selection that have all of these capabilities. MeshError MESH_NOBODY if none is routable. */
   split(selection: Selection, names: readonly string[]): Routed {
-    const { agents, shut } = this.route(this.withCapabilities(selection, names), selection, names);
+    const { agents, shut } = this.route(this.#forOperation(selection, names), selection, names);
     if (agents.length > 0) return { agents, shut };
     throw this.#noAgentError(selection, names, shut);
   }
 
   /** Like {@link withCapabilities}, but throws MESH_NOBODY if there are none. */
   selected(selection: Selection, names: readonly string[]): Int32Array {
-    const agents = this.withCapabilities(selection, names);
+    const agents = this.#forOperation(selection, names);
     if (agents.length > 0) return agents;
     throw this.#noAgentError(selection, names, NOBODY);
+  }
+
+  /** Throws InvalidOptionError for a child. It is in no sector, so no coordinator would send it anything. */
+  #forOperation(selection: Selection, names: readonly string[]): Int32Array {
+    const agents = this.withCapabilities(selection, names);
+    if ((agents.at(-1) ?? -1) < this.#view.topology.spawnBase) return agents;
+    throw new InvalidOptionError(
+      "select",
+      selection,
+      "no child: select its fixed ancestor, or use tell or ask",
+    );
   }
 
   /** Throws InvalidOptionError if a selection or a capability is unknown. It works before the named agents or members are there. */

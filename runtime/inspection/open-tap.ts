@@ -1,13 +1,16 @@
 /** `mesh.tap` on main: reads an agent's turns from its worker. */
+
 import { resolve } from "../../actors/cell/resolve.ts";
 import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
 import { coordinatorOfName, isName } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { TapReply } from "../../actors/thread/control-requests.ts";
 import { MeshError, UnknownActorError } from "../../base/api/actor/errors.ts";
+import type { AgentNames } from "../../base/api/mesh/mesh-services.ts";
 import type { TapEntry } from "../../base/api/services/tap-api.ts";
 import { STOPPED, VACANT_SLOT } from "../../base/coordination/registry/agent-state.ts";
 import { refOf } from "../../base/coordination/registry/child-ref.ts";
+import { parseChildAddress } from "../../base/coordination/topology/child-address.ts";
 import { isNamedRow, kindOf } from "../../base/coordination/topology/topology.ts";
 import { pauseOn } from "../../base/platform/promises.ts";
 import type { InspectionParts } from "./parts.ts";
@@ -19,16 +22,20 @@ const READ_EVERY_MS = 50;
 interface Tapped {
   readonly agent: number | string;
   readonly row: number;
-  hasEnded(): boolean;
+  readonly childRow?: number;
+  hasEnded(): boolean | Promise<boolean>;
 }
 
 /** See `Mesh.tap`. */
 export async function openTap(
   parts: InspectionParts,
+  names: AgentNames,
   address: string,
   signal?: AbortSignal,
 ): Promise<AsyncGenerator<TapEntry, void, void>> {
-  const tapped = tappedAt(parts.thread, address);
+  const name = await names.resolveName(address);
+  const isRemote = parseChildAddress(name)?.node !== undefined;
+  const tapped = isRemote ? await remoteChildAt(names, name) : tappedAt(parts.thread, name);
   // Other nodes open taps too.
   const id = `${parts.thread.ports.clock.nowMs()} ${parts.thread.ports.random.next()}`;
   if ((await read(parts.requests, tapped, id)) === undefined)
@@ -47,7 +54,7 @@ async function* entriesOf(
 ): AsyncGenerator<TapEntry, void, void> {
   try {
     while (signal?.aborted !== true) {
-      const hadEnded = tapped.hasEnded();
+      const hadEnded = await tapped.hasEnded();
       const reply = await read(requests, tapped, id);
       // An answer that comes too late takes its entries along.
       if (reply?.isNew !== false) yield { type: "gap" };
@@ -65,10 +72,21 @@ async function* entriesOf(
 
 async function read(
   requests: ControlSender,
-  { row, agent }: Tapped,
+  { row, agent, childRow }: Tapped,
   id: string,
 ): Promise<TapReply | undefined> {
-  return (await requests.ask(row, { verb: "tap", id, agent }, REQUEST_MS)) as TapReply | undefined;
+  return (await requests.ask(row, { verb: "tap", id, agent, childRow }, REQUEST_MS)) as
+    | TapReply
+    | undefined;
+}
+
+/** A child has no row on this node, so the requests go to its ancestor's. */
+async function remoteChildAt(names: AgentNames, address: string): Promise<Tapped> {
+  const child = await names.findChild(address);
+  if (child === undefined) throw new UnknownActorError(address, "a child that has not stopped");
+  const hasEnded = async (): Promise<boolean> =>
+    (await names.findChild(address))?.ref !== child.ref;
+  return { agent: child.ref, row: child.home, childRow: child.row, hasEnded };
 }
 
 function tappedAt(thread: ThreadContext, address: string): Tapped {

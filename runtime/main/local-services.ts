@@ -1,4 +1,4 @@
-import { resolveName } from "../../actors/inspection/resolver.ts";
+import { findChild, resolveName } from "../../actors/inspection/resolver.ts";
 import type { ActorAccess } from "../../base/api/mesh/mesh-services.ts";
 import { withNames } from "../../features/named/admin/named-access.ts";
 import type { NamedClient } from "../../features/named/client.ts";
@@ -63,6 +63,7 @@ export function localServices(
     names: {
       resolveName: async (name) => own(name),
       addressOfChild: (address) => address,
+      findChild: async (name) => findChild(view, name),
       browse: async (name, query) => adminActions.browse(own(name), query),
     },
     reports: {

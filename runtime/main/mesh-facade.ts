@@ -196,7 +196,7 @@ export abstract class MeshFacade {
     const { inspection, route } = this.#mainServices;
     if (checkType("address", address, "string").includes(":"))
       route.names?.checkAgent("address", address);
-    return openTap(inspection, address, signal);
+    return openTap(inspection, this.#services.names, address, signal);
   }
 
   async countUnsaved(address: string): Promise<number | undefined> {

@@ -1,5 +1,6 @@
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import { coordinatorOfName, isName } from "../../actors/thread/addresses.ts";
+import { isMember } from "../../actors/thread/census.ts";
 import type { Request } from "../../actors/thread/control-requests.ts";
 import { MAX_PARTS } from "../../actors/thread/frozen-names.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
@@ -8,6 +9,7 @@ import type { Clock } from "../../base/api/actor/ports.ts";
 import type { PausedPart } from "../../base/api/mesh/node-api.ts";
 import type { Frozen, LateWorker, ThawResult } from "../../base/api/services/freeze-api.ts";
 import { isOver } from "../../base/coordination/registry/agent-state.ts";
+import { refOf } from "../../base/coordination/registry/child-ref.ts";
 import { RouteMark } from "../../base/coordination/routing/routes.ts";
 import { indexOfAddress } from "../../base/coordination/topology/address.ts";
 import { sectorOf } from "../../base/coordination/topology/topology.ts";
@@ -20,6 +22,12 @@ interface Part extends Frozen {
   readonly ranges: readonly AgentRange[];
 }
 
+/** A frozen child, whose row passes to another when it ends. */
+interface FrozenChild {
+  readonly row: number;
+  readonly ref: number;
+}
+
 /**
  * Parts of a mesh that are frozen while the rest runs. Each agent has a bit in shared memory that its thread checks
  * before every turn. Messages wait in the mailboxes, and operations are routed around the frozen agents. Main sets
@@ -30,6 +38,8 @@ export class PausedParts {
   readonly #requests: ControlSender;
   readonly #clock: Clock;
   readonly #parts = new Map<string, Part>();
+  /** By scope. */
+  readonly #children = new Map<string, FrozenChild>();
 
   constructor(view: ThreadView, requests: ControlSender, clock: Clock) {
     this.#view = view;
@@ -38,6 +48,7 @@ export class PausedParts {
   }
 
   list(): readonly Frozen[] {
+    this.#forgetEndedChildren();
     return [...this.#parts.values()].map(({ ranges: _, ...frozen }) =>
       withDates(this.#clock, frozen, "sinceMs"),
     );
@@ -89,6 +100,7 @@ export class PausedParts {
     sinceMs: number,
     timeoutMs: number,
   ): Promise<{ readonly frozen: Frozen; readonly suspended: number }> {
+    this.#forgetEndedChildren();
     if (this.#parts.has(scope))
       throw new MeshError("MESH_FROZEN", `freeze: ${scope} is frozen already`);
     if (this.#parts.size >= MAX_PARTS)
@@ -97,6 +109,10 @@ export class PausedParts {
     const agents = isName(this.#view, scope) ? 1 : this.#count(ranges);
     const part: Part = { scope, sinceMs, agents, late: [], ranges };
     this.#parts.set(scope, part);
+    const { topology, registry } = this.#view;
+    const row = indexOfAddress(topology, scope);
+    if (row >= topology.spawnBase)
+      this.#children.set(scope, { row, ref: refOf(topology, registry, row) });
     this.#mark();
     const late: LateWorker[] = [];
     let suspended = 0;
@@ -127,6 +143,7 @@ export class PausedParts {
     }
     const startMs = this.#clock.nowMs();
     this.#parts.delete(scope);
+    this.#children.delete(scope);
     this.#mark();
     const asked = this.#requestsFor(part, "resume").map(([target, request]) =>
       this.#requests.ask(target, request, Math.max(1, timeoutMs)),
@@ -141,7 +158,18 @@ export class PausedParts {
 
   /** Thaws all parts; see {@link thaw}. */
   thawAll(timeoutMs: number): Promise<readonly ThawResult[]> {
+    this.#forgetEndedChildren();
     return Promise.all([...this.#parts.keys()].map((scope) => this.thaw(scope, timeoutMs)));
+  }
+
+  /** A freeze ends with its child. The worker clears the row's mark when it spawns the next one. */
+  #forgetEndedChildren(): void {
+    const { topology, registry } = this.#view;
+    for (const [scope, { row, ref }] of this.#children) {
+      if (isMember(this.#view, row) && refOf(topology, registry, row) === ref) continue;
+      this.#children.delete(scope);
+      this.#parts.delete(scope);
+    }
   }
 
   /** Throws UnknownActorError for an unknown address. */
@@ -197,6 +225,7 @@ export class PausedParts {
 
   /** By row: 1 if any frozen part includes it. */
   #pausedRows(): Uint8Array {
+    this.#forgetEndedChildren();
     const paused = new Uint8Array(this.#view.topology.rows);
     for (const { ranges } of this.#parts.values())
       for (const { from, to } of ranges) paused.fill(1, from, to);

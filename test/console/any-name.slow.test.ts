@@ -121,6 +121,26 @@ test("keys takes the names of a tree while the mesh is stopped", async () => {
   expect(again.route.revoked()).toEqual([MEMBER]);
 });
 
+test("the freeze of a child ends with it, and does not pass to the next child in its row", async () => {
+  const topology = { spawnCapacity: 8 };
+  const mesh = await openMesh({ agent, tree: { depot: { agents: { site: 1 } } }, topology });
+  await mesh.freeze("probe");
+  for (let round = 0; round < 3; round++) {
+    await mesh.restart("depot/site");
+    await until("its children", () => mesh.status().children?.active === 4);
+    for (const name of ["P0", "P3"]) expect(await call(mesh, `depot/site/${name}`, 1)).toBe(1);
+  }
+  expect(mesh.status().frozen).toBeUndefined();
+});
+
+test("an operation of a program refuses a child", async () => {
+  const { mesh } = await depots();
+  const select = await mesh.resolveName(CHILD);
+  await expect(mesh.broadcast(1, { select })).rejects.toThrow("no child");
+  await expect(mesh.cascade({ payload: 1 }, { select })).rejects.toThrow("no child");
+  await expect(mesh.ask({ select }, 1)).rejects.toThrow("no child");
+});
+
 test("repairs take the export that children run", async () => {
   const { mesh, json } = await depots({ supervision: { intensity: { maxRestarts: 0 } } });
   for (const name of [CHILD, MEMBER]) await crash(mesh, name);

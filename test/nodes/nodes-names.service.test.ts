@@ -91,6 +91,16 @@ test("a child is not taken for the one with the same number on another node", as
   expect(a.deadLetters.list({ target: own })).toMatchObject([{ node: "a" }]);
 });
 
+test("a tap follows another node's child until it ends", async () => {
+  const { a, b, far, path, own } = await twoNodes();
+  const tap = await a.tap(path);
+  await call(a, own, "here");
+  await call(b, own, "there");
+  expect((await tap.next()).value).toMatchObject({ message: "'there'" });
+  await a.restart(`${far}/site`);
+  expect(await Array.fromAsync(tap)).toEqual([]);
+});
+
 test("repairs take the export of the children of all nodes", async () => {
   const { a, b, json, path } = await twoNodes({ supervision: { intensity: { maxRestarts: 0 } } });
   b.tell(path, "garbage");

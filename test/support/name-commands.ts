@@ -38,7 +38,7 @@ export const USES: Readonly<Record<string, Use>> = {
   "inspect address": use("inspect NAME", SEVERAL),
   "browse agent": use("browse NAME", SEVERAL),
   "why agents": use("why NAME", SEVERAL),
-  "tap agent": use("tap NAME", ["remoteChild", ...SEVERAL]),
+  "tap agent": use("tap NAME", SEVERAL),
   "trace target": use("trace NAME", SEVERAL),
   "runs agent": use("runs list NAME", UNNAMED),
   "dead-letters target": use("dead-letters --target NAME", ["export"]),

@@ -35,7 +35,7 @@ export class WorkerTaps {
   }
 
   /** Opens a tap or reads it. `row` is that of a fixed agent or a child. Throws beyond the limit of taps. */
-  read(row: number, { id, agent }: TapRequest): TapReply {
+  read(row: number, { id, agent, childRow }: TapRequest): TapReply {
     const { view, plan, nowMs } = this.#thread;
     const open = this.#expire();
     const isNew = this.#taps.get(agent)?.readers.has(id) !== true;
@@ -44,7 +44,7 @@ export class WorkerTaps {
     const { readers } = getOrCreate(this.#taps, agent, () => new AgentTap(this.#thread));
     const reader = getOrCreate(readers, id, () => new TapReader(plan.maxPayloadBytes / 2));
     reader.expiresMs = nowMs + LEASE_MS;
-    const ownRow = typeof agent === "string" ? (view.names?.rowOf(agent) ?? -1) : row;
+    const ownRow = typeof agent === "string" ? (view.names?.rowOf(agent) ?? -1) : (childRow ?? row);
     const cell = ownRow < 0 ? undefined : this.#cells.cellOf(ownRow);
     if (cell !== undefined) this.attach(cell);
     return { isNew, entries: reader.read() };

@@ -21,10 +21,21 @@ export interface ActorAccess extends Pick<Mesh, "tell" | "why" | "restart" | "ki
   ): Promise<Answer | AskGroups>;
 }
 
+/** A child as its own node knows it. */
+export interface FoundChild {
+  /** This and `row` are valid only on that node. */
+  readonly ref: number;
+  readonly row: number;
+  /** The row of its fixed ancestor, which runs on the same thread. */
+  readonly home: number;
+}
+
 /** The names of fixed agents and children, and the states behind them. */
 export interface AgentNames extends Pick<Mesh, "resolveName" | "browse"> {
   /** What this node calls the child of the fixed agent `ancestor` that the child's own node reports as `address`. */
   addressOfChild(address: string, ancestor: string): string;
+  /** Finds a child by its address or path; undefined if it has ended. Rejects like `resolveName`. */
+  findChild(name: string): Promise<FoundChild | undefined>;
 }
 
 /** Figures and incidents. */

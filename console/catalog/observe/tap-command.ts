@@ -3,7 +3,6 @@
 import type { TapEntry } from "../../../base/api/services/tap-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { STANDARD_STREAM } from "../../command/file-streams.ts";
-import { ON_OWN_NODE } from "../../command/name-sorts.ts";
 import { addressArgument, countOption } from "../../command/parameters.ts";
 import { writeEntry, writeNotice } from "../../command/streamed-entries.ts";
 import { text } from "../../command/values.ts";
@@ -18,11 +17,7 @@ export const tapCommand: MeshCommand = meshCommand({
     "duration. A tap follows its agent through restarts. In a flood it counts the turns that it skips. --json " +
     "prints one JSON document per line.",
   parameters: {
-    agent: addressArgument(
-      text("an agent such as line-1/pump-2 or room:lobby"),
-      "an agent",
-      ON_OWN_NODE,
-    ),
+    agent: addressArgument(text("an agent such as line-1/pump-2 or room:lobby"), "an agent"),
     count: countOption(1, 1_000_000, "stop after this many turns"),
   },
   examples: ["tap line-1/pump-2", "tap sensor-SN7 --count 5 --json"],

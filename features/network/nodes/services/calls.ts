@@ -12,6 +12,7 @@ import type { Answer } from "../../../../base/api/actor/result.ts";
 import type { DeadLetters, DiscardFilter } from "../../../../base/api/mesh/dead-letter-api.ts";
 import type { AgentListFilter, ListedAgent } from "../../../../base/api/mesh/inspection-api.ts";
 import type { Mesh } from "../../../../base/api/mesh/mesh-api.ts";
+import type { FoundChild } from "../../../../base/api/mesh/mesh-services.ts";
 import type { OperationProgress, ResumeOptions } from "../../../../base/api/mesh/operation-api.ts";
 import type { CircuitFailure } from "../../../../base/api/services/circuit-failure.ts";
 import type { Decision, InboxItem } from "../../../../base/api/services/conflict-api.ts";
@@ -96,6 +97,7 @@ export interface Calls {
   "child.inspect"(address: string): ReturnType<Mesh["inspect"]>;
   "child.list"(filter: AgentListFilter, name: string): readonly ListedAgent[];
   "child.resolve": Mesh["resolveName"];
+  "child.find"(name: string): FoundChild | null;
   "child.browse": Mesh["browse"];
   "child.restart": Mesh["restart"];
   "child.kill": Mesh["kill"];

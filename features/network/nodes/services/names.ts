@@ -11,6 +11,7 @@ import { remoteChildNamed } from "./remote-children.ts";
 export function distributedNames({ names, admin }: LocalServices, nodes: NodeClient): AgentNames {
   nodes.handle({
     "child.resolve": (name) => names.resolveName(name),
+    "child.find": async (name) => (await names.findChild(name)) ?? null,
     "child.browse": (name, query) => names.browse(name, query),
   });
 
@@ -25,6 +26,12 @@ export function distributedNames({ names, admin }: LocalServices, nodes: NodeCli
     addressOfChild(address, ancestor) {
       const node = nodes.remoteHostOf(ancestor);
       return node === undefined ? address : childAddressOn(node, address);
+    },
+
+    async findChild(name) {
+      const child = remoteChildNamed(nodes, admin.topology, name);
+      if (child === undefined) return names.findChild(name);
+      return (await nodes.ask(child.node, "child.find", [child.address])) ?? undefined;
     },
 
     browse(name, query = {}) {
