@@ -34,7 +34,7 @@ export const tokensCommand: MeshCommand = meshCommand({
   help: "Grant an agent a token for guarded capabilities, narrow a token for another agent, or show one.",
   details:
     "A token is not secret: only its holder can use it, and only for the agents, capabilities and period that it " +
-    "names. Send it to the holder in a message; the holder attaches it to what it sends (docs/fixed-agents.md). narrow " +
+    "names. Send it to the holder in a message; the holder attaches it to what it sends (docs/tokens-and-isolation.md). narrow " +
     "passes a subset of it to another agent, as its holder could, at most three times. A token ends when it " +
     "expires, or immediately when `keys revoke` revokes any of its holders. Needs keys in the data directory (`keys " +
     "init`) and a trust level other than off. Exit code 1 if the token shown is not valid.",
