@@ -22,6 +22,16 @@ export function resolveName(view: ThreadView, name: string): string {
   return indexOfAddress(topology, inTree) === indexOfAddress(topology, name) ? inTree : name;
 }
 
+/**
+ * The ref of this node's child with an address; undefined if it has ended. Unlike {@link findChild}, this does not take
+ * `spawned-6/bad` for a child in that row that has another name.
+ */
+export function refOfChildAt(view: ThreadView, address: string): number | undefined {
+  const child = findChild(view, address);
+  if (child === undefined) return undefined;
+  return !address.includes("/") || addressIn(view, child.row) === address ? child.ref : undefined;
+}
+
 /** See `AgentNames.findChild`; for this node's children. */
 export function findChild(view: ThreadView, name: string): FoundChild | undefined {
   const { topology, registry, routes } = view;

@@ -13,6 +13,9 @@ import type { CellStopper } from "./cell-stopper.ts";
 import type { ChildSlots } from "./child-slots.ts";
 import type { ActorLifecycleHooks, ActorLifecycleParts } from "./lifecycle-parts.ts";
 
+/** The marks that an operator gives one child, and that end with it. */
+const CHILD_MARKS = RouteMark.FROZEN | RouteMark.AGENT;
+
 /** The collaborators of {@link ChildSpawner}. */
 export interface ChildSpawnerParts {
   readonly thread: ThreadContext;
@@ -78,11 +81,11 @@ export class ChildSpawner {
     this.#cells.children.add(parent.self, index);
     parent.recordEffects()?.children.add(index);
     seedProfile(view.registry, index, view.registry.class[parent.self]);
-    // The row's last child may have had another policy, failures of its own, and a freeze.
+    // The row's last child may have had another policy, failures of its own, a freeze and a route.
     this.#hooks.supervisor.clearFailures(index);
     view.lastErrors.clear(index);
-    if ((view.routes.marks[index] & RouteMark.FROZEN) !== 0)
-      Atomics.and(view.routes.marks, index, ~RouteMark.FROZEN);
+    if ((view.routes.marks[index] & CHILD_MARKS) !== 0)
+      Atomics.and(view.routes.marks, index, ~CHILD_MARKS);
     this.#starter.clearCounts(index);
     this.#stopper.nameChild(index, name);
     const bornIn = parent.isLoading ? Number.NaN : parent.turn || 0;

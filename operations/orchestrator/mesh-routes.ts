@@ -12,26 +12,39 @@ const MAX_REASON_LENGTH = 1000;
 
 type AvoidOptions = NonNullable<Parameters<Routes["avoid"]>[1]>;
 
-/** Implements `mesh.route` over the route table, translating capability names to bits. */
+/** Dependencies of {@link MeshRoutes}. */
+export interface MeshRoutesParts {
+  readonly table: RouteTable;
+  readonly capabilities: CapabilityTable;
+  /** Undefined in a mesh without named agents. */
+  readonly names: AvoidedNames | undefined;
+  readonly nowMs: () => number;
+  /** The ref of this node's child with an address; undefined if it has ended. */
+  readonly refOfChildAt: (address: string) => number | undefined;
+}
+
+/**
+ * Implements `mesh.route` over the route table, translating capability names to bits. A child's route ends with the child,
+ * because its address passes to another.
+ */
 export class MeshRoutes implements Routes {
   /** Undefined in a mesh without named agents. */
   readonly names: AvoidedNames | undefined;
   readonly #table: RouteTable;
   readonly #capabilities: CapabilityTable;
   readonly #nowMs: () => number;
+  readonly #refOfChildAt: MeshRoutesParts["refOfChildAt"];
+  /** By address: the ref of each child that has had a route or a hold, until it ends. */
+  readonly #children = new Map<string, number>();
   /** Called when a target was avoided or allowed. */
   readonly listeners: Set<() => void> = new Set();
 
-  constructor(
-    table: RouteTable,
-    capabilities: CapabilityTable,
-    nowMs: () => number,
-    names?: AvoidedNames,
-  ) {
+  constructor({ table, capabilities, names, nowMs, refOfChildAt }: MeshRoutesParts) {
     this.names = names;
     this.#table = table;
     this.#capabilities = capabilities;
     this.#nowMs = nowMs;
+    this.#refOfChildAt = refOfChildAt;
   }
 
   avoid(target: string, options: AvoidOptions = {}): void {
@@ -58,7 +71,10 @@ export class MeshRoutes implements Routes {
     const names = this.#namesFor(target, capability);
     try {
       if (names !== undefined) names.add(route);
-      else this.#table.avoid(target, sinceMs, defined({ capabilityBit, reason }));
+      else
+        this.#addPlace(target, () =>
+          this.#table.avoid(target, sinceMs, defined({ capabilityBit, reason })),
+        );
     } catch (error) {
       if (!(error instanceof ArgumentError)) throw error;
       throw new InvalidOptionError("target", target, error.expected);
@@ -66,7 +82,38 @@ export class MeshRoutes implements Routes {
     this.#onChange();
   }
 
+  /** Calls `add` to enter a target in the table, unless the target is a child that has ended. */
+  #addPlace(target: string, add: () => void): void {
+    if (!isOwnChild(target)) {
+      add();
+      return;
+    }
+    const ref = this.#refOfChildAt(target);
+    this.#forgetEndedChildren();
+    if (ref === undefined) return;
+    this.#children.set(target, ref);
+    add();
+    // The worker may have given the row to the next child before the mark was set.
+    this.#forgetEndedChildren();
+  }
+
+  /** The worker clears a row's mark when it spawns the next child there, so the entries can wait until they are used. */
+  #forgetEndedChildren(): void {
+    const ended = new Set<string>();
+    for (const [address, ref] of this.#children)
+      if (this.#refOfChildAt(address) !== ref) ended.add(address);
+    if (ended.size === 0) return;
+    for (const address of ended) this.#children.delete(address);
+    for (const { target, conflictId } of this.#table.list()) {
+      if (!ended.has(target)) continue;
+      if (conflictId === undefined) this.#table.allow(target);
+      else this.#table.release(target, conflictId);
+    }
+  }
+
   allow(target: string, options: { readonly capability?: string } = {}): boolean {
+    this.#forgetEndedChildren();
+    if (isOwnChild(target) && this.#refOfChildAt(target) === undefined) return false;
     const wasAvoided =
       this.#namesFor(target, options.capability)?.remove(target) ??
       this.#table.allow(target, this.#bitOf(options.capability));
@@ -87,7 +134,9 @@ export class MeshRoutes implements Routes {
 
   /** Routes around the source of a conflict until {@link release}, regardless of `avoid` and `allow`. */
   hold(source: string, conflictId: string): void {
-    this.#table.hold(source, conflictId, this.#nowMs(), `HASH_MISMATCH, ${conflictId}`);
+    this.#addPlace(source, () =>
+      this.#table.hold(source, conflictId, this.#nowMs(), `HASH_MISMATCH, ${conflictId}`),
+    );
   }
 
   /** Ends a conflict's hold on its source; true if there was one. */
@@ -101,6 +150,7 @@ export class MeshRoutes implements Routes {
 
   /** The routes other than those of names. */
   places(): readonly AvoidedRoute[] {
+    this.#forgetEndedChildren();
     return this.#table.list().map(({ target, capabilityBit, reason, sinceMs, conflictId }) => ({
       target,
       sinceMs,
@@ -114,18 +164,23 @@ export class MeshRoutes implements Routes {
   }
 
   /**
-   * Restores another mesh's avoided routes, except for capabilities and members that this mesh lacks. Holds for conflicts are
-   * skipped: the conflict log restores them.
+   * Restores another mesh's avoided routes, except for capabilities and members that this mesh lacks. Only lasting routes
+   * are restored: see {@link isLasting}.
    */
   adopt(routes: readonly AvoidedRoute[]): void {
     for (const route of routes) {
-      const { target, capability, conflictId } = route;
-      if (conflictId !== undefined) continue;
+      const { target, capability } = route;
+      if (!isLasting(route)) continue;
       if (capability !== undefined && this.#capabilities.bitOf(capability) < 0) continue;
       if (!target.includes(":") && this.#table.isLostName(target)) continue;
       // A name is not checked: its kind may not be loaded yet, or be known only to another node.
       if (!target.includes(":") || this.names !== undefined) this.#add(route);
     }
+  }
+
+  /** Applies the route that another node has added for a child of this one. */
+  adoptForChild(route: AvoidedRoute): void {
+    this.#add(route);
   }
 
   /** The table of names, if the target is one. With a capability it is not, because only a class can have that. */
@@ -136,6 +191,18 @@ export class MeshRoutes implements Routes {
   #bitOf(capability: string | undefined): number | undefined {
     return capability === undefined ? undefined : knownBitOf(this.#capabilities, capability);
   }
+}
+
+function isOwnChild(target: string): boolean {
+  return parseChildAddress(target)?.address === target;
+}
+
+/**
+ * Whether a route is stored, and applies after a restart. The conflict log restores the holds of conflicts, and after a
+ * restart a child's address may be that of another child.
+ */
+export function isLasting({ target, conflictId }: AvoidedRoute): boolean {
+  return conflictId === undefined && parseChildAddress(target) === undefined;
 }
 
 /** What tells routes apart. */

@@ -133,6 +133,45 @@ test("the freeze of a child ends with it, and does not pass to the next child in
   expect(mesh.status().frozen).toBeUndefined();
 });
 
+const ONE_SITE = { agent, tree: { depot: { agents: { site: 1 } } } };
+
+async function avoidedChildren(mesh): Promise<string[]> {
+  const rows = await mesh.listAgents({ children: true });
+  return rows.flatMap(({ agentId, isAvoided }) => (isAvoided ? agentId : []));
+}
+
+test("the route of a child ends with it, and does not pass to the next child in its row", async () => {
+  const dataDir = newDirectory();
+  const mesh = await openMesh({ ...ONE_SITE, dataDir, topology: { spawnCapacity: 8 } });
+  const address = await mesh.resolveName("depot/site/P1");
+  mesh.route.avoid(address);
+  await mesh.restart(address);
+  expect(await avoidedChildren(mesh)).toEqual([address]);
+  for (let round = 0; round < 3; round++) {
+    await mesh.restart("depot/site");
+    await until("its children", () => mesh.status().children?.active === 4);
+    expect(await avoidedChildren(mesh)).toEqual([]);
+  }
+  expect(mesh.route.list()).toEqual([]);
+
+  const [row] = (await mesh.resolveName("depot/site/P1")).split("/");
+  mesh.route.avoid(`${row}/ended`);
+  expect(mesh.route.list()).toEqual([]);
+  const { stderr } = await commandLine(dataDir, `route avoid ${row}/ended`);
+  expect(stderr).toContain("a child that has not ended");
+});
+
+test("the route of a child does not pass to a child of the next process", async () => {
+  const dataDir = newDirectory();
+  const first = await openMesh({ ...ONE_SITE, dataDir });
+  first.route.avoid(await first.resolveName("depot/site/P1"));
+  first.route.avoid("depot/site");
+  await first.stop();
+  const mesh = await openMesh({ ...ONE_SITE, dataDir });
+  expect(mesh.route.list()).toMatchObject([{ target: "depot/site" }]);
+  expect(await avoidedChildren(mesh)).toEqual(["depot/site"]);
+});
+
 test("an operation of a program refuses a child", async () => {
   const { mesh } = await depots();
   const select = await mesh.resolveName(CHILD);

@@ -91,6 +91,15 @@ test("a child is not taken for the one with the same number on another node", as
   expect(a.deadLetters.list({ target: own })).toMatchObject([{ node: "a" }]);
 });
 
+test("the route of another node's child ends with it on all nodes", async () => {
+  const { a, b, far, json, path } = await twoNodes();
+  await json(`route avoid ${path}`);
+  await until("the route", () => b.route.list().length === 1);
+  await a.restart(`${far}/site`);
+  await until("its end", () => a.route.list().length === 0);
+  expect(b.route.list()).toEqual([]);
+});
+
 test("a tap follows another node's child until it ends", async () => {
   const { a, b, far, path, own } = await twoNodes();
   const tap = await a.tap(path);

@@ -407,7 +407,8 @@ export interface PipelineResult<Value = unknown> {
  * Which agents traffic is routed around. Those agents keep running.
  *
  * A `tell` or `ask` to an avoided agent's address is still delivered. A route lasts until it is allowed, also when its agent is
- * unloaded, and when a mesh with a data directory restarts or changes its tree.
+ * unloaded, and when a mesh with a data directory restarts or changes its tree. A child's route ends with the child or its
+ * process, and avoiding a child that has ended does nothing.
  */
 export interface Routes {
   /**

@@ -1,10 +1,13 @@
 /** `route`: manages the agents and classes that traffic avoids. */
 
+import { UnknownActorError } from "../../../base/api/actor/errors.ts";
+import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
 import type { AvoidedRoute } from "../../../base/api/mesh/operation-api.ts";
 import { hasMembers } from "../../../base/api/named/devices.ts";
 import { kindOfName } from "../../../base/api/named/name.ts";
 import { defined } from "../../../base/coordination/primitives/values.ts";
 import { withTreeName } from "../../../base/coordination/topology/address.ts";
+import { parseChildAddress } from "../../../base/coordination/topology/child-address.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { NO_EXPORT } from "../../command/name-sorts.ts";
 import { choiceArgument, option, scopeArgument, textOption } from "../../command/parameters.ts";
@@ -88,7 +91,8 @@ export const routeCommand: MeshCommand = meshCommand({
     if (action === "allow" && reason !== undefined)
       refuse("a reason applies only to avoid", "reason");
   },
-  run: ({ mesh }, { action = "list", target, capability, reason }): Outcome => {
+  run: async ({ mesh }, { action = "list", target, capability, reason }): Promise<Outcome> => {
+    if (action === "avoid") await checkChild(mesh, String(target));
     // A program may have given another name of the target.
     const isOfTarget = (route: AvoidedRoute): boolean =>
       withTreeName(mesh.topology, route.target) === target;
@@ -142,6 +146,14 @@ export const routeCommand: MeshCommand = meshCommand({
     "wasAvoided" in outcome &&
     (!outcome.wasAvoided || (outcome.heldFor ?? outcome.heldWith) !== undefined),
 });
+
+/** `mesh.route.avoid` ignores a child that has ended, which the command would report as avoided. */
+async function checkChild(mesh: Mesh, target: string): Promise<void> {
+  if (parseChildAddress(target) === undefined) return;
+  const rows = await mesh.listAgents({ within: target });
+  if (!rows.some(({ agentId }) => `${agentId}/`.startsWith(`${target}/`)))
+    throw new UnknownActorError(target, "a child that has not ended");
+}
 
 function renderOutcome(outcome: Outcome, style: Style): string {
   if ("routes" in outcome)

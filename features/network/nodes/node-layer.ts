@@ -202,8 +202,9 @@ export class NodeLayer implements Nodes {
     trust?.revoked.applyKeyOrders(config.keyOrders ?? [], wallNowMs(clock));
     this.credentials.onConfig(config.credentials);
     local.modes.take(config.mode, config.forced);
-    this.services.route.applyConfig(config);
-    if (local.state() !== "starting") this.services.freezer.applyConfig(config);
+    const isStarting = local.state() === "starting";
+    this.services.route.applyConfig(config, isStarting);
+    if (!isStarting) this.services.freezer.applyConfig(config);
   }
 
   /** Called about once a second while the mesh runs. */

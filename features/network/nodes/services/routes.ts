@@ -16,8 +16,8 @@ type Options = Parameters<Routes["avoid"]>[1];
 
 /** Routes that follow the shared configuration. */
 export interface DistributedRoutes extends Routes {
-  /** Applies the shared configuration. */
-  applyConfig(config: SharedConfig): void;
+  /** Applies the shared configuration. While this node starts, the routes of children under its name are an earlier process's. */
+  applyConfig(config: SharedConfig, isStarting: boolean): void;
   /** Writes this node's changes that the shared configuration lacks. Never rejects; call it again about once a second. */
   publish(): Promise<void>;
 }
@@ -26,7 +26,8 @@ export interface DistributedRoutes extends Routes {
  * The targets that traffic avoids, on all nodes. A change applies at once locally, and on other nodes when they read
  * the shared configuration. What a node avoids automatically, such as a source of corrupt data, stays local.
  *
- * The shared configuration has a child's route under its node's name, and only that node applies it.
+ * The shared configuration has a child's route under its node's name, and only that node applies it. That node also
+ * removes the route when the child has ended.
  */
 export function distributedRoutes(
   local: MeshRoutes,
@@ -51,7 +52,19 @@ export function distributedRoutes(
     for (const [key, route] of changes) if (unpublished.get(key) === route) unpublished.delete(key);
   }
 
+  /** Notes the shared routes of this node's children that have ended. */
+  function noteEndedChildren(): void {
+    const own = [...applied].filter(
+      ([key, { target }]) =>
+        parseChildAddress(target)?.node === nodes.name && !unpublished.has(key),
+    );
+    if (own.length === 0) return;
+    const kept = new Set(local.places().map(({ target }) => childAddressOn(nodes.name, target)));
+    for (const [key, { target }] of own) if (!kept.has(target)) unpublished.set(key, undefined);
+  }
+
   function publish(): Promise<void> {
+    noteEndedChildren();
     const text = "could not publish the routes to the other nodes yet";
     return writes.run(write).catch(logFailure(log, "warn", text));
   }
@@ -89,15 +102,16 @@ export function distributedRoutes(
   }
 
   return {
-    applyConfig(config: SharedConfig): void {
+    applyConfig(config: SharedConfig, isStarting: boolean): void {
       const before = applied;
       applied = new Map(routesIn(config).map((route) => [routeKeyOf(route), route]));
       for (const [key, route] of [...before, ...applied]) {
         if (before.has(key) === applied.has(key) || unpublished.has(key)) continue;
         const target = localTarget(route.target);
         if (target === undefined) continue;
-        if (applied.has(key)) local.adopt([{ ...route, target }]);
-        else local.allow(target, route);
+        if (!applied.has(key)) local.allow(target, route);
+        else if (parseChildAddress(target) === undefined) local.adopt([route]);
+        else if (!isStarting) local.adoptForChild({ ...route, target });
       }
     },
 
