@@ -27,7 +27,7 @@ import { stateQuestionIn } from "./conversation/state-questions.ts";
 import { LanguageModelError } from "./grammar/language-model.ts";
 import { mayForbid } from "./grammar/negation-guard.ts";
 import { replyIn } from "./grammar/reply.ts";
-import { type Understanding, withReset } from "./grammar/understand.ts";
+import { hasStrangeWord, type Understanding, withReset } from "./grammar/understand.ts";
 import { errorMessageOf } from "./terminal/exit.ts";
 import type { Style } from "./terminal/style.ts";
 
@@ -85,6 +85,11 @@ export class Dialogue {
   noted(call: Call, data: unknown): void {
     this.#interpreter.referents.noteResult(call, data);
     this.withdraw();
+  }
+
+  /** Call it when a line has named an unknown agent. "It" would then mean that one, and not an earlier one. */
+  noteUnknownName(): void {
+    this.#interpreter.referents.clear();
   }
 
   /** Prints the reason for asking and what a typed command would do, then waits for a yes. */
@@ -179,7 +184,7 @@ export class Dialogue {
   }
 
   async #handleSentence(sentence: string): Promise<number> {
-    const { style, print } = this.#ports;
+    const { style } = this.#ports;
     // The mesh lists children with its other agents.
     const meanings = this.#interpreter.interpretations(
       sentence.replace(/^(which|what|how many) children\b/i, "$1 agents"),
@@ -187,25 +192,28 @@ export class Dialogue {
     const exitCode = await this.#answerFromStates(sentence, meanings);
     if (exitCode !== undefined) return exitCode;
     const refusal = this.#refusalOf(sentence, meanings);
-    if (refusal !== undefined) {
-      print(refusal);
-      return 1;
-    }
+    if (refusal !== undefined) return this.#refuse(sentence, refusal);
     if (meanings.length > 0) return this.#follow(meanings);
     const proposal = await this.#proposed(sentence);
     if (proposal !== undefined) return this.#follow([proposal]);
-    print(notUnderstood(this.#interpreter.read(sentence), style));
+    return this.#refuse(sentence, notUnderstood(this.#interpreter.read(sentence), style));
+  }
+
+  /** Says why a sentence is not followed, and returns the exit code. */
+  #refuse(sentence: string, reason: string): number {
+    if (hasStrangeWord(this.#interpreter.standIns.hideAll(sentence))) this.noteUnknownName();
+    this.#ports.print(reason);
     return 1;
   }
 
-  /** Why a change is not offered: it would reach other agents than the sentence means. */
+  /** Why a sentence is not followed: it would reach other agents than the sentence means. */
   #refusalOf(sentence: string, meanings: readonly Understanding[]): string | undefined {
     if (this.#interpreter.missesListed(sentence, meanings))
       return `That list has more than ${MAX_NAMED} agents, so nothing was changed. Name each agent, or their role or cluster.`;
     const lost = this.#interpreter.lostLimit(sentence, meanings);
     return (
       lost &&
-      `I cannot tell which agents you mean by ${JSON.stringify(lost)}, so nothing was changed. List them with \`agents\` or \`find ROLE FIELD=VALUE\`, and name each.`
+      `I cannot tell which agents you mean by ${JSON.stringify(lost)}, so nothing ran. List them with \`agents\` or \`find ROLE FIELD=VALUE\`, and use their full names.`
     );
   }
 
@@ -272,6 +280,8 @@ export class Dialogue {
   async #show(call: Call): Promise<{ readonly data: unknown; readonly exitCode: number }> {
     const { style, print, perform } = this.#ports;
     print(style.dim(`running: ${writtenCommand(call.command, call.args)}`));
+    // Also if the command fails, "it" now means its target.
+    this.#interpreter.referents.noteNamed(call.args);
     const outcome = await perform(call);
     this.#interpreter.referents.noteResult(call, outcome.data);
     return outcome;

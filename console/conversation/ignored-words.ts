@@ -18,6 +18,10 @@ const DESCRIBING = /^(?:that|which|who|whose|where|with|without|having)$/;
 const LOCATING = /^(?:in|of|at|on)$/;
 /** A last clause that only says which agents were meant: "restart the sensors, the silent ones". */
 const AFTERTHOUGHT = /[,:;][^,:;]*\bones\b[^,:;]*$/i;
+/** Before a role, these words pick some of its agents. "The" does so before a singular. */
+const PICKING = /^(?:those|these|that|this|an?|one|another|its|their)$/;
+/** Letters and then digits, as in a serial number. A percentile, such as p99, is none. */
+const CODE = /^(?!p\d\d$)\p{L}+\d\w*$/u;
 /** The end of a clause. */
 const CLAUSE_END = /[,;.?!](?:\s|$)|\s(?:and|then|because)\s|$/i;
 
@@ -51,6 +55,23 @@ export function ignoredDescription(
   const from = sentence.search(AFTERTHOUGHT);
   const last = from < 0 ? [] : [{ from, to: sentence.length }];
   return firstIgnored(sentence, [...before, ...after, ...last], meansTheSame);
+}
+
+/** The first ignored word that looks like an agent's key, as in "show the logs of SN7". */
+export function ignoredKey(sentence: string, meansTheSame: MeansTheSame): string | undefined {
+  const codes = wordsIn(sentence).filter(({ text }) => CODE.test(text));
+  return firstIgnored(sentence, codes, meansTheSame);
+}
+
+/** The words by which a sentence picks only some agents of one of these roles: "those sensors", "the hub". */
+export function pickedFrom(sentence: string, roles: readonly string[]): string | undefined {
+  const words = wordsIn(sentence);
+  const at = words.findIndex(({ text }, index) => {
+    const noun = words[index + 1];
+    if (noun === undefined || roleNamed(noun, roles) === undefined) return false;
+    return PICKING.test(text) || (text === "the" && !noun.text.endsWith("s"));
+  });
+  return at < 0 ? undefined : sentence.slice(words[at].from, words[at + 1].to);
 }
 
 /** The first ignored pronoun for several agents. */

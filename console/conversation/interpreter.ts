@@ -14,7 +14,13 @@ import {
   understandEach,
   withReset,
 } from "../grammar/understand.ts";
-import { ignoredDescription, ignoredName, ignoredPronoun } from "./ignored-words.ts";
+import {
+  ignoredDescription,
+  ignoredKey,
+  ignoredName,
+  ignoredPronoun,
+  pickedFrom,
+} from "./ignored-words.ts";
 import { namesAgent, Referents } from "./referents.ts";
 
 /** The commands and names that sentences may use. */
@@ -82,7 +88,10 @@ export class Interpreter {
     if (whole.some(({ changes }) => changes)) return whole;
     const clauses = clausesOf(sentence);
     if (whole.length > 0 && clauses.length === 1) return whole;
-    const meanings = clauses.map((clause) => this.meaningsOf(clause));
+    // In "restart shop 1 and 2", the last clause is no request of its own.
+    const meanings = clauses.map((clause) =>
+      /\p{L}/u.test(clause) ? this.meaningsOf(clause) : [],
+    );
     // Never run only some of the clauses: one that was not understood may be a condition.
     if (!meanings.every(({ length }) => length > 0)) return whole;
     const mayWiden = AFTERTHOUGHT.test(sentence) && !WHOLE_MESH.test(sentence);
@@ -110,17 +119,23 @@ export class Interpreter {
     return hasMore && isRemembered && !sentence.includes(agents[0]);
   }
 
-  /** Words that limit a change to some agents, but that the grammar has ignored, as "silent" in "restart the silent sensors". */
+  /** Words that limit a sentence to some agents, but that the grammar has ignored, as "silent" in "restart the silent sensors". */
   lostLimit(sentence: string, meanings: readonly Understanding[]): string | undefined {
+    if (meanings.length === 0) return undefined;
+    const meansTheSame = (shortened: string): boolean =>
+      isDeepStrictEqual(this.interpretations(shortened), meanings);
+    const key = ignoredKey(sentence, meansTheSame);
     const targets = meanings
       .filter(({ changes, command }) => changes && !SELF_LIMITING.includes(command))
       .filter(({ arguments: args }) => args.agents === undefined)
       .map(({ arguments: args }) => targetOf(args));
-    if (targets.every(namesAgent)) return undefined;
-    const meansTheSame = (shortened: string): boolean =>
-      isDeepStrictEqual(this.interpretations(shortened), meanings);
+    if (key !== undefined || targets.every(namesAgent)) return key;
+    const wholeRoles = this.roles.filter(
+      (role) => targets.includes(role) && !this.standIns.isUnique(role),
+    );
     const isForMesh = targets.includes("all") && !WHOLE_MESH.test(sentence);
     return (
+      pickedFrom(sentence, wholeRoles) ??
       ignoredDescription(sentence, this.roles, meansTheSame) ??
       (isForMesh ? ignoredPronoun(sentence, meansTheSame) : undefined)
     );

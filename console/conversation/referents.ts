@@ -61,6 +61,12 @@ export class Referents {
     this.#noteAgents([]);
   }
 
+  /** Forgets all referents. */
+  clear(): void {
+    this.place = undefined;
+    this.#noteAgents([]);
+  }
+
   #noteAgents(agents: readonly string[]): void {
     this.agents = agents.slice(0, MAX_NAMED);
     this.hasMore = agents.length > MAX_NAMED;

@@ -2,6 +2,7 @@
 import type { Match } from "../../base/api/named/queries.ts";
 import type { Command } from "../command/command.ts";
 import type { Call } from "../command/method-call.ts";
+import { hasStrangeWord } from "../grammar/understand.ts";
 import { codeOf } from "../terminal/exit.ts";
 import { hasContent, roleNamed, wordsIn } from "./plain-words.ts";
 
@@ -15,7 +16,7 @@ const ASKING = /^(?:please )?(what|list|find|show)\b/i;
 /** A question about the states of a role. */
 export interface StateQuestion {
   readonly role: string;
-  /** The condition of `find`, such as `status=silent`. Undefined if the sentence has more than one word for it. */
+  /** The condition of `find`, such as `status=silent`. Undefined if the sentence cannot be read as one. */
   readonly condition: string | undefined;
 }
 
@@ -28,7 +29,7 @@ export interface StateSources {
 }
 
 /**
- * The question that a sentence asks about states; undefined if none of its words is in a state.
+ * The question that a sentence asks about states; undefined if the grammar can answer it.
  * `isListing` says that the grammar reads the sentence as a list of agents. Rejects if `find` does.
  */
 export async function stateQuestionIn(
@@ -36,18 +37,20 @@ export async function stateQuestionIn(
   isListing: boolean,
   sources: StateSources,
 ): Promise<StateQuestion | undefined> {
-  const isSelecting = SELECTING.test(sentence);
-  if (!isSelecting && !ASKING.test(sentence)) return undefined;
+  const mustSelect = isListing || SELECTING.test(sentence);
+  if (!mustSelect && !ASKING.test(sentence)) return undefined;
   const said = wordsIn(sentence.replace(ASKING, ""));
   const noun = said.find((word) => roleNamed(word, sources.roles) !== undefined);
   const role = noun && roleNamed(noun, sources.roles);
   const words = said.filter((word) => word !== noun && hasContent(word)).map(({ text }) => text);
   if (role === undefined || words.length === 0) return undefined;
-  const mustSelect = isSelecting || isListing;
   if (words.length > 1 && !mustSelect) return undefined;
   const { condition, namesField } = await lookUp(role, words, sentence, sources);
-  if (words.length === 1) return condition === undefined ? undefined : { role, condition };
-  return condition !== undefined || namesField ? { role, condition: undefined } : undefined;
+  if (words.length === 1 && condition !== undefined) return { role, condition };
+  // The grammar would list "the warmest sensors" as if they were the slowest.
+  const isUnread = isListing && words.some(hasStrangeWord);
+  const isAboutStates = words.length > 1 && (condition !== undefined || namesField);
+  return isUnread || isAboutStates ? { role, condition: undefined } : undefined;
 }
 
 /** The condition for a word that is a field's value or a flag's name, and whether a word names any field. */

@@ -65,6 +65,11 @@ export class StandIns {
     return this.#tree.extentOf(address) !== undefined;
   }
 
+  /** Whether the tree has exactly one cluster or agent of this name. */
+  isUnique(name: string): boolean {
+    return this.#tree.isUnique(name);
+  }
+
   /** Whether a text has a word that can only be a name of the tree. */
   hasTreeName(text: string): boolean {
     return this.#tree.hasName(text);

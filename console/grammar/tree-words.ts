@@ -70,6 +70,11 @@ export class TreeWords {
     return parts.includes(own) && this.#fullName(address) === undefined ? "several" : "agent";
   }
 
+  /** Whether the tree has exactly one cluster or agent of this name. */
+  isUnique(name: string): boolean {
+    return this.#fullName(name) !== undefined;
+  }
+
   /** Replaces each word that can only be a name by what `replace` makes of that name. */
   withNames(sentence: string, replace: (name: string) => string): string {
     return sentence.replaceAll(this.#certain, (word) => replace(this.#fullName(word) ?? word));

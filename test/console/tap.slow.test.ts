@@ -328,7 +328,38 @@ test("a change to the agents of a long listing is not offered for its first few"
   const all = await typed("find hub");
   expect(all).toContain("more than 10 agents");
   expect(all).not.toContain("Shall I");
-  expect((await typed("find hub --limit 10")).match(/^ {2}restart site\/hub-/gm)).toHaveLength(
-    10,
-  );
+  expect((await typed("find hub --limit 10")).match(/^ {2}restart site\/hub-/gm)).toHaveLength(10);
+});
+
+test("a sentence that picks some agents of a role is not offered for all of them", async () => {
+  const { dataDir } = await site({
+    tree: {
+      site: { agents: { sensor: { max: 3 }, probe: 1 } },
+      depot: { clusters: 2, agents: { hub: 1, sensor: 2 } },
+    },
+  });
+  const typed = async (...lines) => {
+    const input = `${lines.join("\n")}\n`;
+    const { stdout, stderr } = await commandLine(dataDir, "attach", { input });
+    return stdout + stderr;
+  };
+  for (const line of [
+    "please restart the depot-2 hub",
+    "pause depot-2's sensors",
+    "reboot depot-2 sensors",
+    "restart those sensors",
+    "reboot that sensor",
+    "reboot a sensor",
+    "pause the hub",
+    "reboot depot 1 and 2",
+    "reboot sensor a, SN0043",
+  ])
+    expect.soft(await typed(line), line).not.toContain("Shall I");
+  for (const line of ["reboot the probe", "reboot the hubs", "reboot depot-1 and depot-2"])
+    expect.soft(await typed(line), line).toContain("Shall I");
+  for (const line of ["show the logs of SN0042", "is SN0042 down?", "the ten warmest sensors"])
+    expect.soft(await typed(line), line).not.toContain("running: ");
+  expect(await typed("inspect sensor-a", "reboot it")).toContain("Shall I");
+  for (const line of ["inspect SN0100", "is SN0100 down?", "why is sensor-SN0100 down?"])
+    expect.soft(await typed("inspect sensor-a", line, "reboot it"), line).not.toContain("Shall I");
 });
