@@ -130,7 +130,7 @@ describe("with a running mesh", () => {
     assert.match((await released).out, /redelivered to its agent/);
     assert.match(
       (await run("quarantine", "list", "--limit", "1")).out,
-      /nothing is quarantined|CONFLICT/,
+      /no conflict data is quarantined|CONFLICT/,
     );
   });
 

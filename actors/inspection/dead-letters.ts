@@ -75,6 +75,8 @@ export interface DeadLetterHost extends AddressView, OffloaderHost {
   ): Promise<boolean>;
   /** The name of the actor in `row` that has sent the message numbered `sequence`. */
   senderOf(row: number, sequence: number): string;
+  /** The address of the fixed agent that the child in `row` descends from; undefined if the row has had no child. */
+  ancestorOf(row: number): string | undefined;
   /** `store` writes a letter to the journal, and `erase` deletes one. */
   store(record: CutDeadLetter): void;
   erase(record: CutDeadLetter): void;
@@ -191,9 +193,11 @@ export class DeadLetterStore implements DeadLetters {
     this.#window[facts.reason] += 1 + unlisted;
     const isStored = Frame.hash(words, word) === STORED_LETTER;
     const callerGaveUp = Frame.hash(words, word) === ABANDONED_LETTER;
-    const letter = this.#letterOf(facts, message, isStored, callerGaveUp);
+    const isOfChild = facts.target >= topology.spawnBase;
+    const childOf = isOfChild ? this.#host.ancestorOf(facts.target) : undefined;
+    const letter = this.#letterOf({ ...facts, childOf }, message, isStored, callerGaveUp);
     this.#countTarget(letter.target, 1 + unlisted);
-    if (facts.target >= topology.spawnBase && stamp > 0)
+    if (isOfChild && stamp > 0)
       this.#childRefs.set(letter, refWithTag(topology, facts.target, stamp - 1));
     const isOneWay = Frame.hash(words, word) === ONE_WAY_LETTER;
     if (isStored || (isOneWay && isName(this.#host, letter.target))) {
@@ -332,13 +336,13 @@ export class DeadLetterStore implements DeadLetters {
   }
 
   #letterOf(
-    facts: Omit<CutDeadLetter, "origin" | "payload">,
+    facts: Omit<CutDeadLetter, "origin" | "payload"> & { readonly childOf?: string | undefined },
     message: unknown,
     isStored: boolean,
     callerGaveUp = false,
   ): DeadLetter {
     const host = this.#host;
-    const { atMs, reason, target, sender, sequence, priority } = facts;
+    const { atMs, reason, target, childOf, sender, sequence, priority } = facts;
     const memberRef = memberRefOf(host.topology, facts);
     const failed = reason === "listener-failed" ? (message as FailedEvent | undefined) : undefined;
     const recipient =
@@ -353,6 +357,7 @@ export class DeadLetterStore implements DeadLetters {
       atMs,
       reason,
       target: recipient,
+      ...(childOf !== undefined && { childOf }),
       sender: isOutside(host.topology, sender) ? undefined : host.senderOf(sender, sequence),
       sequence,
       priority,
@@ -418,12 +423,13 @@ export class DeadLetterStore implements DeadLetters {
       .reverse();
   }
 
-  /** Whether a letter was for an address, a kind (`lamp:*`), or an agent of a cluster, group or role of the tree. */
-  isFor({ target }: DeadLetter, wanted: string): boolean {
+  /** Whether a letter was for an address, a kind (`lamp:*`), or an agent of a cluster, group or role of the tree or its child. */
+  isFor({ target, childOf }: DeadLetter, wanted: string): boolean {
     const { topology } = this.#host;
     const name = withTreeName(topology, wanted);
-    if (isSelected(target, name) || isInTreePart(topology, target, name)) return true;
-    return namesOfMember(topology.tree, target).includes(name);
+    const placed = childOf ?? target;
+    if (isSelected(target, name) || isInTreePart(topology, placed, name)) return true;
+    return namesOfMember(topology.tree, placed).includes(name);
   }
 
   get lastId(): number {

@@ -31,25 +31,40 @@ export async function replayAll(
   given: ReplayFilter,
 ): ReturnType<DeadLetters["replayAll"]> {
   checkFilter(given);
-  const { limit, node, ...filter } = given;
+  const { limit: _limit, node: _node, ...filter } = given;
   const listed = letters.list({ ...filter, limit: Number.MAX_SAFE_INTEGER });
   // A single node resends its first letters at once, ahead of its caller's next messages.
-  const matching = (listed instanceof Promise ? await listed : listed)
-    .filter((letter) => node === undefined || letter.node === node)
-    .sort((one, other) => one.atMs - other.atMs || one.id - other.id);
-  // A caller that was told of a timeout has usually repeated its call.
-  const wanted = matching.filter(
-    ({ callerGaveUp }) => !callerGaveUp || filter.reason !== undefined,
+  const { chosen, wanted, leftOut } = chooseLetters(
+    listed instanceof Promise ? await listed : listed,
+    given,
   );
-  const chosen = wanted.slice(0, limit);
   let replayed = 0;
   for (let from = 0; from < chosen.length; from += BATCH) {
     const batch = chosen.slice(from, from + BATCH);
     const accepted = await Promise.all(batch.map(({ id, node }) => letters.replay(id, node)));
     replayed += accepted.filter(Boolean).length;
   }
-  const leftOut = matching.length - wanted.length;
-  return { replayed, remaining: wanted.length - replayed, ...(leftOut > 0 && { leftOut }) };
+  return { replayed, remaining: wanted - replayed, ...(leftOut > 0 && { leftOut }) };
+}
+
+/**
+ * Of the letters that match a filter's reason and target, those that a replay resends, oldest first. `wanted` is their
+ * number without the filter's limit, and `leftOut` counts the calls whose caller gave up.
+ */
+export function chooseLetters<Letter extends LetterRef>(
+  listed: readonly Letter[],
+  { reason, node, limit }: ReplayFilter,
+): { chosen: Letter[]; wanted: number; leftOut: number } {
+  const matching = listed
+    .filter((letter) => node === undefined || letter.node === node)
+    .sort((one, other) => one.atMs - other.atMs || one.id - other.id);
+  // A caller that was told of a timeout has usually repeated its call.
+  const wanted = matching.filter(({ callerGaveUp }) => !callerGaveUp || reason !== undefined);
+  return {
+    chosen: wanted.slice(0, limit),
+    wanted: wanted.length,
+    leftOut: matching.length - wanted.length,
+  };
 }
 
 /** A missing filter must not replay everything. */

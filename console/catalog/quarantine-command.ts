@@ -1,5 +1,6 @@
 /** `quarantine`: manages conflicting data that is withheld from the mesh until someone decides on it. */
 
+import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import type {
   Quarantine,
   QuarantinedData,
@@ -18,6 +19,7 @@ import {
   textOption,
 } from "../command/parameters.ts";
 import { deciderOf } from "../operator/role.ts";
+import { type QuarantineCounts, quarantinedInWords } from "../reports/child-counts.ts";
 import { ConsoleError } from "../terminal/exit.ts";
 import { formatBytes, formatCount, formatMoment } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
@@ -32,7 +34,12 @@ const ALL = 1_000_000;
 const AT_ONCE = 100;
 
 type Outcome =
-  | { readonly held: readonly QuarantinedItem[]; readonly total: number }
+  | {
+      readonly held: readonly QuarantinedItem[];
+      readonly total: number;
+      /** The agents that their supervisors have quarantined, which `held` does not list. Absent if there are none. */
+      readonly supervised?: QuarantineCounts;
+    }
   | { readonly data: QuarantinedData }
   | { readonly released: Release }
   | { readonly discarded: string; readonly wasHeld: boolean; readonly count?: number };
@@ -79,7 +86,7 @@ export const quarantineCommand: MeshCommand = meshCommand({
       case "list": {
         const held = await quarantine.list(limit);
         const all = held.length < limit ? held : await quarantine.list(ALL);
-        return { held, total: all.length };
+        return { held, total: all.length, ...supervisedOf(mesh) };
       }
       case "show":
         return { data: await heldOf(quarantine, id) };
@@ -102,6 +109,18 @@ export const quarantineCommand: MeshCommand = meshCommand({
     ("released" in outcome && outcome.released.delivery === "refused") ||
     ("discarded" in outcome && !outcome.wasHeld),
 });
+
+function supervisedOf(mesh: Mesh): { readonly supervised?: QuarantineCounts } {
+  const { agents, children } = mesh.status();
+  const ofChildren = children?.quarantined ?? 0;
+  if (agents.quarantined + ofChildren === 0) return {};
+  return {
+    supervised: {
+      agents: { quarantined: agents.quarantined },
+      children: { quarantined: ofChildren },
+    },
+  };
+}
 
 async function heldOf(quarantine: Quarantine, id: string): Promise<QuarantinedData> {
   const data = await quarantine.show(id);
@@ -138,12 +157,15 @@ async function discardFrom(
 
 function renderOutcome(outcome: Outcome, style: Style): string {
   if ("held" in outcome) {
-    const page = tableOf(outcome.held, "nothing is quarantined", style, {
+    const page = tableOf(outcome.held, "no conflict data is quarantined", style, {
       CONFLICT: ({ conflictId }) => conflictId,
       SINCE: ({ atMs }) => formatMoment(atMs),
       SIZE: { right: ({ bytes }) => formatBytes(bytes) },
     });
-    return withTotal(page, outcome.held.length, outcome.total, style);
+    const list = withTotal(page, outcome.held.length, outcome.total, style);
+    if (outcome.supervised === undefined) return list;
+    const agents = style.yellow(quarantinedInWords(outcome.supervised));
+    return `${list}\nSupervisors have quarantined ${agents} (${style.cyan("agents --state quarantined")})`;
   }
   if ("data" in outcome) {
     const { conflictId, atMs, bytes, agent, messageId, value, detail } = outcome.data;

@@ -33,9 +33,17 @@ export interface BlastRadius extends OperationsMet {
 }
 
 /** A sample of at most `most` agents from a selection, chosen when the command runs. */
-export interface Drawn {
+interface Drawn {
   readonly from: string | readonly string[];
   readonly most: number;
+}
+
+/** What a command affects: selections, a sample, agents that need not be in memory or on this node, or null for no agent. */
+export type Touched = string | readonly string[] | Drawn | Recipients | null;
+
+/** Distinct agents, each by the name that the mesh reports. */
+interface Recipients {
+  readonly recipients: readonly string[];
 }
 
 /** Arguments that name a command's target, most specific first. */
@@ -67,16 +75,12 @@ export function workersOf(
 }
 
 /** Computes a dry run from shared memory only. `touched` is null if the command changes only a record or a setting. */
-export function blastRadius(
-  mesh: Mesh,
-  command: string,
-  touched: string | readonly string[] | Drawn | null,
-): BlastRadius {
+export function blastRadius(mesh: Mesh, command: string, touched: Touched): BlastRadius {
   const { agents, messages, workers, nodes } = mesh.status();
   const { total } = agents;
-  const { from, most } = isDrawn(touched) ? touched : { from: touched ?? [], most: Infinity };
+  const { from, most, recipients = [] } = partsOf(touched);
   const refs = agentsOf(mesh, [from].flat());
-  const remote = [from].flat().filter(isRemoteChild);
+  const withoutRef = [...[from].flat().filter(isRemoteChild), ...recipients];
   const local = refs.slice(0, EXAMPLES).map((ref) => mesh.address(ref));
   const worker = workersOf(workers, nodes).find(({ name }) => name === from);
   // A named agent is affected even if it is not active.
@@ -86,9 +90,9 @@ export function blastRadius(
   return {
     dryRun: true,
     command,
-    agents: { touched: one?.agents ?? Math.min(most, refs.length) + remote.length, total },
+    agents: { touched: one?.agents ?? Math.min(most, refs.length) + withoutRef.length, total },
     ...(most < refs.length && { drawnFrom: refs.length }),
-    examples: one ? [one.name] : [...local, ...remote].slice(0, EXAMPLES),
+    examples: one ? [one.name] : [...local, ...withoutRef].slice(0, EXAMPLES),
     inFlight: messages.inFlight,
     ...metBy(mesh, refs),
   };
@@ -139,8 +143,12 @@ function notesOf({ count, newest }: AgentOperations): readonly string[] {
   return [`${formatCount(count, "operation")} in flight there: ${named.join(", ")}`];
 }
 
-function isDrawn(affected: string | readonly string[] | Drawn | null): affected is Drawn {
-  return typeof affected === "object" && affected !== null && "most" in affected;
+function partsOf(touched: Touched): Drawn & Partial<Recipients> {
+  const none = { from: [], most: Infinity };
+  if (touched === null) return none;
+  return typeof touched === "string" || "length" in touched
+    ? { ...none, from: touched }
+    : { ...none, ...touched };
 }
 
 /** Renders a dry run in one or two lines. */

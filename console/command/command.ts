@@ -29,9 +29,9 @@ import type { Style } from "../terminal/style.ts";
 import { childrenOfExport, withResolvedNames } from "./agent-names.ts";
 import {
   blastRadius,
-  type Drawn,
   isBlastRadius,
   renderBlastRadius,
+  type Touched,
   targetOf,
 } from "./blast-radius.ts";
 import type { FrontEnd } from "./front-end.ts";
@@ -185,10 +185,10 @@ export interface MeshCommandSpec<P extends Parameters, Data> extends CommandWord
   /** Overrides the role and step-up derived from the fields above. */
   readonly need?: (args: Arguments<P>) => Partial<Need>;
   /**
-   * The agents that `--dry-run` reports: one or more selections, a sample, or null for a record or a setting. Default:
-   * the target named by the arguments. A command with its own `dryRun` parameter does its own planning.
+   * The agents that `--dry-run` reports: one or more selections, a sample, recipients, or null for a record or a setting.
+   * Default: the target named by the arguments. A command with its own `dryRun` parameter does its own planning.
    */
-  readonly touches?: (args: Arguments<P>, mesh: Mesh) => string | readonly string[] | Drawn | null;
+  readonly touches?: (args: Arguments<P>, mesh: Mesh) => Touched;
   /** Risks that `--dry-run` and a confirmation warn of, one line each. */
   readonly warnings?: (
     args: Arguments<P>,

@@ -1,7 +1,7 @@
 /** What the status reports show of spawned children. */
 import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import type { AgentCounts } from "../../base/api/services/live-api.ts";
-import { formatNumber, present } from "../terminal/format.ts";
+import { formatCount, formatNumber, present } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 
 /** The children of a place's agents. */
@@ -32,4 +32,19 @@ export function childLines({ children }: PlaceChildren, style: Style): string[] 
     quarantined > 0 && style.yellow(`${formatNumber(quarantined)} quarantined`),
   ];
   return [`Children: ${present(parts).join(", ")}`];
+}
+
+/** How many agents and children their supervisors have quarantined. */
+export interface QuarantineCounts {
+  readonly agents: Pick<AgentCounts, "quarantined">;
+  readonly children?: Pick<AgentCounts, "quarantined">;
+}
+
+/** `2 agents and 1 child`; empty if none is quarantined. */
+export function quarantinedInWords({ agents, children }: QuarantineCounts): string {
+  const ofChildren = children?.quarantined ?? 0;
+  return present([
+    agents.quarantined > 0 && formatCount(agents.quarantined, "agent"),
+    ofChildren > 0 && `${formatNumber(ofChildren)} ${ofChildren === 1 ? "child" : "children"}`,
+  ]).join(" and ");
 }

@@ -32,7 +32,7 @@ const MAX_SHOWN = 5;
 
 /** One agent that needs attention. */
 export interface Concern {
-  /** `kind:key`, a name of the tree, or the address of an adapter's agent. */
+  /** `kind:key`, a name of the tree, or the address of a child or of an adapter's agent. */
   readonly address: string;
   /**
    * `failed`: quarantined or stopped, which `heal` repairs. `failing`: its device or service keeps answering with errors.
@@ -104,7 +104,7 @@ export async function unreachableAgents(mesh: Mesh, within?: string): Promise<Li
  * only the unreachable agents, because its clusters are reported as a whole, unless `within` is a name of the tree or a child.
  */
 export async function concernsOf(mesh: Mesh, within?: string): Promise<readonly Concern[]> {
-  const { agents, stalled } = mesh.status();
+  const { agents, children, stalled } = mesh.status();
   const { topology } = mesh;
   const isOfTree =
     within !== undefined && (isTreeName(topology, within) || !!parseChildAddress(within));
@@ -112,7 +112,8 @@ export async function concernsOf(mesh: Mesh, within?: string): Promise<readonly 
   const isSingledOut = (address: string): boolean =>
     isOfTree ? address === within || isInTreePart(topology, address, within) : NAME.test(address);
   const scope = { ...(within !== undefined && { within }), limit: MAX_CONCERNS };
-  const down = agents.offline + agents.quarantined;
+  const childrenDown = isOfTree && children ? children.total - children.active : 0;
+  const down = agents.offline + agents.quarantined + childrenDown;
   const stuck = new Map<string, string>();
   for (const { address, sinceMs } of stalled?.agents ?? [])
     stuck.set(address, `has finished no message for ${formatDuration(sinceMs)}`);
@@ -124,15 +125,15 @@ export async function concernsOf(mesh: Mesh, within?: string): Promise<readonly 
     if (refusal.pausedMs > LONG_PAUSE_MS) paused.set(refusal.agent, describePause(refusal));
   const names = [...stuck.keys(), ...paused.keys()].filter(isSingledOut).slice(0, MAX_CONCERNS);
   const [worst, slowest, ...waiting] = await Promise.all([
-    mesh.listAgents({ ...scope, worst: true, limit: down + MAX_CONCERNS }),
+    mesh.listAgents({ ...scope, worst: true, children: isOfTree, limit: down + MAX_CONCERNS }),
     mesh.listAgents({ ...scope, slow: true, state: "active" }),
     ...names.map((name) => mesh.listAgents({ within: name })),
   ]);
 
   const concerns = new Map<string, Omit<Concern, "alike">>();
   const add = (row: ListedAgent, problem: Concern["problem"], what: string): void => {
-    const { agentId: address, isAvoided } = row;
-    const isReported = problem === "unreachable" || isSingledOut(address);
+    const { agentId: address, childOf, isAvoided } = row;
+    const isReported = problem === "unreachable" || childOf !== undefined || isSingledOut(address);
     if (isReported && !concerns.has(address))
       concerns.set(address, { address, problem, what, isAvoided });
   };

@@ -14,7 +14,7 @@ import {
   type FrozenCounts,
   frozenCountsOf,
 } from "./barriers.ts";
-import { childLines, type PlaceChildren } from "./child-counts.ts";
+import { childLines, type PlaceChildren, quarantinedInWords } from "./child-counts.ts";
 import {
   type Concern,
   concernLines,
@@ -57,8 +57,12 @@ export interface PlaceReport extends PlaceChildren, FrozenCounts {
   readonly recommendation: string | null;
 }
 
-/** Builds the report. Reads shared memory only. */
-export function placeReport(mesh: Mesh, target: string): PlaceReport {
+/** Builds the report, with the counts of the place's children if given. Reads shared memory only. */
+export function placeReport(
+  mesh: Mesh,
+  target: string,
+  ofChildren: PlaceChildren = {},
+): PlaceReport {
   const summaries = clustersOf(mesh, target);
   const sum = (count: (of: ClusterSummary) => number): number =>
     summaries.reduce((total, summary) => total + count(summary), 0);
@@ -93,7 +97,11 @@ export function placeReport(mesh: Mesh, target: string): PlaceReport {
     })),
     overdue,
     barriers: barriersOf(mesh, target),
-    recommendation: recommend({ notable, overdue, target }, inQuarantine),
+    recommendation: recommend(
+      { notable, overdue, target },
+      inQuarantine + (ofChildren.children?.quarantined ?? 0),
+    ),
+    ...ofChildren,
   };
 }
 
@@ -203,12 +211,19 @@ export function suspectsOf(
     .map(([address, reason]) => ({ address, reason }));
 }
 
+function quarantineLine({ agents, children, quarantineReason }: PlaceReport, style: Style): string {
+  const reason = quarantineReason === null ? "" : ` (${quarantineReason})`;
+  const counts = quarantinedInWords({ agents, ...(children && { children }) });
+  return counts === ""
+    ? "- No agents in quarantine"
+    : `- ${style.yellow(counts)} in quarantine${reason}`;
+}
+
 /** Renders the report as a short bulleted summary. */
 export function renderPlace(report: PlaceReport, style: Style): string {
   const { agents, notable, overdue, barriers } = report;
   const { running = agents.active, frozen } = report.upAgents ?? {};
   const level = report.impedance === "normal" ? "" : ` (${style.yellow(report.impedance)})`;
-  const reason = report.quarantineReason === null ? "" : ` (${report.quarantineReason})`;
   const cascade =
     report.lastCascadeMs === null ? "never" : `${formatDuration(report.lastCascadeMs)} ago`;
   const lines = [
@@ -217,9 +232,7 @@ export function renderPlace(report: PlaceReport, style: Style): string {
     ...(frozen === undefined ? [] : [`- ${style.yellow(formatNumber(frozen))} frozen (thaw)`]),
     ...childLines(report, style).map((line) => `- ${line}`),
     `- Mean impedance: ${formatNumber(report.meanImpedance)}ms${level}`,
-    agents.quarantined === 0
-      ? "- No agents in quarantine"
-      : `- ${style.yellow(formatCount(agents.quarantined, "agent"))} in quarantine${reason}`,
+    quarantineLine(report, style),
     `- Last successful cascade: ${cascade}`,
     ...notable
       .slice(0, 3)
@@ -237,7 +250,7 @@ export function renderPlace(report: PlaceReport, style: Style): string {
   lines.push(...concernLines(report.concerns ?? [], style));
   lines.push(...barrierLines(barriers, style));
   if (report.recommendation !== null) lines.push(`Recommendation: ${report.recommendation}`);
-  else if (agents.active === agents.total && barriers.length === 0 && !report.children?.quarantined)
+  else if (agents.active === agents.total && barriers.length === 0)
     lines.push(styleState("healthy", style));
   return lines.join("\n");
 }

@@ -59,6 +59,11 @@ export function deadLetterHost(main: DeadLetterHostParts): DeadLetterHost {
       return nameOfMember(topology, senderRefOf(topology, registry, row, sequence));
     },
 
+    ancestorOf(row: number): string | undefined {
+      const home = view.routes.homeOf(row);
+      return home === row ? undefined : addressIn(view, home);
+    },
+
     async resend(
       { target: address, message: dead, priority }: DeadLetter,
       record?: CutDeadLetter,

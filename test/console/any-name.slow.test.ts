@@ -133,6 +133,42 @@ test("the freeze of a child ends with it, and does not pass to the next child in
   expect(mesh.status().frozen).toBeUndefined();
 });
 
+test("dead-letters refuses an unknown name, unless a letter has it", async () => {
+  const { mesh, run, json } = await depots();
+  for (const action of ["list", "replay", "replay --dry-run", "discard"]) {
+    const line = `dead-letters ${action} --target`;
+    expect((await run(`${line} SN7`)).text, line).toContain(`the key of ${MEMBER}`);
+    expect((await run(`${line} nonsense`)).code, line).not.toBe(0);
+  }
+  expect((await run(`dead-letters --target ${MEMBER}`)).text).toContain("no dead letters");
+  const child = await mesh.resolveName(CHILD);
+  for (const name of [MEMBER, CHILD]) mesh.tell(name, "stale");
+  await until("the letters", () => mesh.deadLetters.list().length === 2);
+  await mesh.remove("depot-oslo");
+  for (const target of [MEMBER, child])
+    expect(await json(`dead-letters --target ${target}`)).toMatchObject({ letters: [{ target }] });
+});
+
+test("the letters and log lines of a place include those of its children", async () => {
+  const { mesh, run, json } = await depots();
+  const child = await mesh.resolveName(CHILD);
+  mesh.tell(CHILD, "stale");
+  await until("its letter", () => mesh.deadLetters.list().length === 1);
+  await crash(mesh, CHILD);
+  await until("its log line", async () => (await run(`logs ${child}`)).text.includes(child));
+  for (const place of ["depot-oslo", "depot", "site", "depot-oslo/site"]) {
+    expect((await run(`dead-letters --target ${place}`)).text, place).toContain(child);
+    expect((await run(`logs ${place}`)).text, place).toContain(child);
+  }
+  for (const place of ["depot-rome", "sensor"])
+    for (const command of ["dead-letters --target", "logs"])
+      expect((await run(`${command} ${place}`)).text, place).not.toContain(child);
+  expect(await json("dead-letters replay --target depot-oslo --dry-run")).toMatchObject({
+    agents: { touched: 1 },
+    examples: [child],
+  });
+});
+
 const ONE_SITE = { agent, tree: { depot: { agents: { site: 1 } } } };
 
 async function avoidedChildren(mesh): Promise<string[]> {

@@ -46,6 +46,24 @@ test("status, agents, health and the metrics show quarantined children", async (
   expect(await mesh.listAgents()).toHaveLength(2);
 });
 
+test("no report says that nothing is quarantined while children are", async () => {
+  const { mesh, page, json } = await depots(...THREE);
+  const [first, second] = await Promise.all(THREE.map((path) => mesh.resolveName(path)));
+  for (const place of ["depot-1", "depot-1/site"]) {
+    const status = await page(`status ${place}`);
+    for (const child of [first, second]) expect(status).toContain(`${child} is quarantined`);
+    expect(status).toMatch(/Recommendation: Heal spawned-\S+ and 1 more/);
+    expect(status).not.toContain("No agents in quarantine");
+  }
+  expect(await page("status sector-1")).toMatch(
+    /\d child(ren)? in quarantine.*Recommendation: Heal/s,
+  );
+  expect(await page("quarantine")).toBe(
+    "no conflict data is quarantined\nSupervisors have quarantined 3 children (agents --state quarantined)\n",
+  );
+  expect(await json("quarantine")).toMatchObject({ held: [], total: 0 });
+});
+
 test("heal finds the children of its target, and they work again", async () => {
   const { mesh, json } = await depots(...THREE);
   expect(await json("heal auto --dry-run")).toMatchObject({ found: 3, healthy: false });

@@ -55,7 +55,7 @@ test("each command takes each name, or says why not", async () => {
 }, 300_000);
 
 test("a child is not taken for the one with the same number on another node", async () => {
-  const { a, b, json, path, own } = await twoNodes();
+  const { a, b, far, json, path, own } = await twoNodes();
   const address = `b/${own}`;
   const avoided = async (mesh) =>
     (await mesh.listAgents({ children: true })).flatMap((row) =>
@@ -87,6 +87,11 @@ test("a child is not taken for the one with the same number on another node", as
   for (const mesh of [a, b]) mesh.tell(own, "stale");
   await until("both letters", () => a.deadLetters.list().length === 2);
   expect(a.deadLetters.list({ target: address })).toMatchObject([{ node: "b" }]);
+  expect(a.deadLetters.list({ target: far })).toMatchObject([{ target: address }]);
+  expect(await json(`dead-letters replay --target ${path} --dry-run`)).toMatchObject({
+    agents: { touched: 1 },
+    examples: [address],
+  });
   expect(await json(`dead-letters discard --target ${path}`)).toMatchObject({ discarded: 1 });
   expect(a.deadLetters.list({ target: own })).toMatchObject([{ node: "a" }]);
 });

@@ -40,6 +40,8 @@ export interface DeadLetter {
   readonly atMs: number;
   readonly reason: DeadLetterReason;
   readonly target: string;
+  /** If the target is a child: its fixed ancestor. Absent for a letter that was stored before a restart. */
+  readonly childOf?: string;
   readonly sender: string | undefined;
   readonly sequence: number;
   readonly priority: number;
@@ -64,7 +66,7 @@ export interface DeadLetter {
 export interface DiscardFilter {
   readonly id?: number;
   readonly reason?: DeadLetterReason;
-  /** An address, `lamp:*` for a kind, or a cluster, group or role of the tree. */
+  /** An address, `lamp:*` for a kind, or a cluster, group or role of the tree. A name of the tree includes its agents' children. */
   readonly target?: string;
   /** The node that holds the letters. Default: this node for an `id`, and otherwise all. */
   readonly node?: string;

@@ -1,9 +1,11 @@
 /** `dead-letters`: lists, counts, replays and discards undeliverable messages. */
 
+import { chooseLetters, type ReplayFilter } from "../../../actors/inspection/replay-all.ts";
 import type { DeadLetter, DeadLetters } from "../../../base/api/mesh/dead-letter-api.ts";
 import { DEAD_LETTER_REASONS } from "../../../base/api/mesh/dead-letter-reasons.ts";
 import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
 import { defined } from "../../../base/coordination/primitives/values.ts";
+import { indexOfAddress } from "../../../base/coordination/topology/address.ts";
 import { briefly, type MeshCommand, meshCommand } from "../../command/command.ts";
 import { NO_EXPORT } from "../../command/name-sorts.ts";
 import {
@@ -97,8 +99,12 @@ export const deadLettersCommand: MeshCommand = meshCommand({
   ],
   changes: ({ action }) => action === "replay" || action === "discard",
   destroys: ({ action }) => action === "discard",
-  touches: () => null,
-  find: ({ deadLetters }, { id, node }) => id !== undefined && checkKnown(deadLetters, id, node),
+  touches: ({ action, id, node, reason, target, limit }, mesh) =>
+    action === "replay"
+      ? { recipients: recipientsOf(mesh, id, defined({ node, reason, target, limit })) }
+      : null,
+  find: (mesh, { id, node, target }) =>
+    id === undefined ? checkTarget(mesh, target) : checkKnown(mesh.deadLetters, id, node),
   check: ({ action, id, all = false, reason, target, node, limit }, refuse) => {
     const isChosen = (id ?? reason ?? target ?? node) !== undefined;
     const selects = action === "replay" || action === "discard";
@@ -112,11 +118,15 @@ export const deadLettersCommand: MeshCommand = meshCommand({
   },
   run: async ({ mesh }, { action, id, node, reason, target, limit, all }): Promise<Outcome> => {
     if (id !== undefined) checkKnown(mesh.deadLetters, id, node);
-    if (action === "discard")
-      return mesh.deadLetters.discard(defined({ id, node, reason, target, all }));
+    if (action === "discard") {
+      const counts = await mesh.deadLetters.discard(defined({ id, node, reason, target, all }));
+      if (counts.discarded + counts.remaining === 0) await checkTarget(mesh, target);
+      return counts;
+    }
     if (id !== undefined) return replayOne(mesh, id, node);
     const filter = defined({ reason, target, limit });
     if (action === "replay") return replayMany(mesh, { ...filter, ...(node && { node }) });
+    await checkTarget(mesh, target);
     const silence = silenceOf(mesh.status().nodes);
     if (action === "summary") return { summary: mesh.deadLetters.summary(), ...silence };
     return { ...silence, letters: mesh.deadLetters.list({ limit: 50, ...filter }) };
@@ -141,20 +151,51 @@ function checkKnown(letters: DeadLetters, id: number, node: string | undefined):
   if (!known) throw new ConsoleError("CONSOLE_NO_LETTER", `no dead letter has the id ${id}`);
 }
 
+/** Rejects for a name that neither a letter nor the mesh has. A removed member or an ended child has only its letters. */
+async function checkTarget(mesh: Mesh, target: string | undefined): Promise<void> {
+  if (target === undefined || indexOfAddress(mesh.topology, target) >= 0) return;
+  if (mesh.deadLetters.list({ target, limit: 1 }).length > 0) return;
+  // The listing rejects with the mesh's own error for an unknown name.
+  await mesh.listAgents({ within: target, limit: 1 });
+}
+
+/** The agents to which a replay would send its letters. An event goes to a listener instead. */
+function recipientsOf(mesh: Mesh, id: number | undefined, filter: ReplayFilter): string[] {
+  const { reason, target } = filter;
+  const node = holderOf(mesh, filter.node);
+  const listed = mesh.deadLetters.list({
+    ...defined({ reason, target }),
+    limit: Number.MAX_SAFE_INTEGER,
+  });
+  const chosen =
+    id === undefined
+      ? chooseLetters(listed, filter).chosen
+      : listed.filter((letter) => letter.id === id && letter.node === node);
+  return [
+    ...new Set(
+      chosen.flatMap((letter) => (letter.reason === "listener-failed" ? [] : letter.target)),
+    ),
+  ];
+}
+
+/** The node whose letter an id means. */
+function holderOf(mesh: Mesh, node: string | undefined): string | undefined {
+  return node ?? mesh.status().nodes?.nodes.find(({ here }) => here)?.name;
+}
+
 async function replayOne(mesh: Mesh, id: number, node: string | undefined): Promise<Outcome> {
   const accepted = await mesh.deadLetters.replay(id, node);
   if (accepted) return { replayed: id, accepted };
-  const holder = node ?? mesh.status().nodes?.nodes.find(({ here }) => here)?.name;
+  const holder = holderOf(mesh, node);
   const letter = eventLetters(mesh).find((each) => each.id === id && each.node === holder);
   return { replayed: id, accepted, ...refusalOf(mesh, letter) };
 }
 
-async function replayMany(
-  mesh: Mesh,
-  filter: NonNullable<Parameters<DeadLetters["replayAll"]>[0]>,
-): Promise<Outcome> {
+async function replayMany(mesh: Mesh, filter: ReplayFilter): Promise<Outcome> {
   const counts = await mesh.deadLetters.replayAll(filter);
   const { reason = "listener-failed", target, node, limit } = filter;
+  // Only now, because the list lacks the older letters of other nodes.
+  if (counts.replayed + counts.remaining === 0) await checkTarget(mesh, target);
   // With a limit, the letters that remain need not have been tried.
   const isRefused = counts.remaining > 0 && (limit === undefined || counts.replayed === 0);
   if (!isRefused || reason !== "listener-failed") return { counts };

@@ -2,7 +2,11 @@
 
 import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
 import type { LogEntry, LogEntryLevel } from "../../../base/api/services/log-api.ts";
-import { isInTreePart, isTreeName } from "../../../base/coordination/topology/address.ts";
+import {
+  agentsInScope,
+  isInTreePart,
+  isTreeName,
+} from "../../../base/coordination/topology/address.ts";
 import { namesOfMember } from "../../../base/coordination/topology/live-names.ts";
 import { systemClock } from "../../../base/platform/clock.ts";
 import { RECENT_LINES } from "../../../base/platform/logging/recent-log.ts";
@@ -28,6 +32,8 @@ const DEFAULT_LIMIT = 50;
 const ADDRESS = /^(?:sector|worker|spawned)-\d[\p{L}\p{N}_.@+/-]*$/u;
 /** Also the path of a child. */
 const TREE_NAME = /^[A-Za-z_][\w/-]*(?:\/[\p{L}\p{N}_.@+-]+)?$/u;
+/** The addresses of children in a line. */
+const CHILD = /spawned-\d+(?:\/[\p{L}\p{N}_.@+-]+)?/gu;
 
 /** `logs [address] [--level L] [--since D] [--grep TEXT] [--limit N]`. */
 export const logsCommand: MeshCommand = meshCommand({
@@ -40,7 +46,7 @@ export const logsCommand: MeshCommand = meshCommand({
   parameters: {
     about: addressArgument(
       text("an address or a worker such as worker-1").optional(),
-      "only lines that name this agent, cluster, group, role, sector or worker",
+      "only lines that name this agent, cluster, group, role, sector or worker, or a living child of its agents",
       ON_OWN_NODE,
     ),
     level: choiceOption("level", LEVELS, `only this level and above: ${LEVELS.join(", ")}`),
@@ -60,9 +66,12 @@ export const logsCommand: MeshCommand = meshCommand({
     if (TREE_NAME.test(about)) return;
     refuse(noAddress(about), "about");
   },
-  run: ({ mesh }, { about, level = "debug", since, grep, limit }): readonly LogEntry[] => {
+  run: async (
+    { mesh },
+    { about, level = "debug", since, grep, limit },
+  ): Promise<readonly LogEntry[]> => {
     const fromMs = since === undefined ? 0 : systemClock.dateMs() - since;
-    const isAbout = about === undefined ? () => true : matcherOf(mesh, about);
+    const isAbout = about === undefined ? () => true : await matcherWithChildren(mesh, about);
     const matches = (entry: LogEntry): boolean => {
       if (entry.timeMs < fromMs || LEVELS.indexOf(entry.level) < LEVELS.indexOf(level))
         return false;
@@ -79,6 +88,18 @@ export const logsCommand: MeshCommand = meshCommand({
       ? "no log lines match"
       : entries.map((entry) => renderEntry(entry, style)).join("\n"),
 });
+
+/** Returns whether a line mentions `about` or a living child of its agents. */
+async function matcherWithChildren(mesh: Mesh, about: string): Promise<(line: string) => boolean> {
+  const isAbout = matcherOf(mesh, about);
+  const { topology } = mesh;
+  const isPlace = isTreeName(topology, about) || agentsInScope(topology, about) !== undefined;
+  if (!isPlace || about === "orchestrator" || mesh.status().children === undefined) return isAbout;
+  const limit = Number.MAX_SAFE_INTEGER;
+  const rows = await mesh.listAgents({ within: about, children: true, limit });
+  const children = new Set(rows.flatMap(({ agentId, childOf }) => (childOf ? agentId : [])));
+  return (line) => isAbout(line) || (line.match(CHILD) ?? []).some((word) => children.has(word));
+}
 
 /** Returns whether a line mentions `about`. A word that is no name of the tree was probably meant as a text to search for. */
 function matcherOf({ topology }: Mesh, about: string): (line: string) => boolean {

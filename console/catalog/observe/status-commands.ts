@@ -78,7 +78,7 @@ export const statusCommand: MeshCommand = meshCommand({
       };
     }
     if (isOfAgents(mesh, target)) return nameReport(mesh, target);
-    const report = { ...placeReport(mesh, target), ...(await childrenWithin(mesh, target)) };
+    const report = placeReport(mesh, target, await childrenWithin(mesh, target));
     return withConcerns(report, await concernsOf(mesh, target));
   },
   render: (data, style) => {
