@@ -1,5 +1,11 @@
 /** The server's documents (those of `--json` and `mesh.live`), limited to the fields that the page shows. */
 
+/** Of the agents or children that are up: those that are frozen, and the others. */
+interface UpCounts {
+  readonly frozen: number;
+  readonly running: number;
+}
+
 /** The document of `status`. */
 export interface Status {
   readonly agents: {
@@ -11,6 +17,9 @@ export interface Status {
   };
   /** Spawned children; absent if there are none. */
   readonly children?: Pick<Status["agents"], "total" | "active" | "quarantined">;
+  /** Each is absent if none is frozen. `active` includes the frozen ones. */
+  readonly upAgents?: UpCounts;
+  readonly upChildren?: UpCounts;
   readonly sectors: { readonly total: number; readonly healthy: number };
   /** Named agents by kind; `stored` is null while the store does not answer. Only remote kinds have `offline`. */
   readonly kinds?: Readonly<

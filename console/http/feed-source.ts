@@ -13,6 +13,8 @@ import {
   encodeFrame,
   type FeedMessage,
 } from "../dashboard/wire.ts";
+import { frozenCountsOf } from "../reports/barriers.ts";
+import { type FrozenChildren, frozenChildrenOf } from "../reports/child-counts.ts";
 import { type KindTable, kindsOf } from "../reports/kind-counts.ts";
 import { waitingOf } from "../reports/open-operations.ts";
 import { statusDocument } from "../reports/status.ts";
@@ -58,6 +60,7 @@ export class FeedSource {
   #hadOpenOperations = false;
   #kinds: KindTable | undefined;
   #isCounting = false;
+  #frozenChildren: FrozenChildren = {};
   #endedSeen = 0;
   #lastSeen: LastOperation | undefined;
 
@@ -115,6 +118,7 @@ export class FeedSource {
     const [counts, activity] = await Promise.all([
       kindsOf(this.#mesh),
       this.#mesh.named?.activity(),
+      this.#countFrozenChildren(),
     ]);
     this.#kinds = counts;
     this.#isCounting = false;
@@ -122,6 +126,12 @@ export class FeedSource {
     this.#broadcast({
       kinds: { atMs, kinds: activity.map((kind) => ({ ...kind, ...counts[kind.name] })) },
     });
+  }
+
+  /** A listing that fails, as while the mesh stops, leaves the last counts until the next second. */
+  async #countFrozenChildren(): Promise<void> {
+    const [counted] = await Promise.allSettled([frozenChildrenOf(this.#mesh)]);
+    if (counted.status === "fulfilled") this.#frozenChildren = counted.value;
   }
 
   async #checkHealth(): Promise<void> {
@@ -207,7 +217,12 @@ export class FeedSource {
     const { operations, hourly, daily, monthly, breakers, ...kpis } = this.#mesh.kpis();
     return {
       nowMs: this.#nowMs(),
-      status: toPlain({ ...statusDocument(status, this.#kinds), ...waitingOf(this.#mesh) }),
+      status: toPlain({
+        ...statusDocument(status, this.#kinds),
+        ...frozenCountsOf(this.#mesh),
+        ...this.#frozenChildren,
+        ...waitingOf(this.#mesh),
+      }),
       kpis: toPlain(kpis),
     };
   }

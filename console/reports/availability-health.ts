@@ -6,6 +6,7 @@ import { workersOf } from "../command/blast-radius.ts";
 import { checkLine } from "../terminal/check-line.ts";
 import { DAY_MS, formatDuration, formatNumber, formatShare, present } from "../terminal/format.ts";
 import { shownAddress, typedAddress } from "../terminal/names.ts";
+import { frozenCountsOf } from "./barriers.ts";
 import { firstFew, firstLine, type HealthLine } from "./health-line.ts";
 import { describeIncompatible, describeOutage } from "./silent-nodes.ts";
 import { statusDocument } from "./status.ts";
@@ -19,8 +20,9 @@ export function modeLine(mesh: Mesh, unreachable: number): HealthLine {
   const { agents, sectors, frozen = [] } = status;
   const { mode } = statusDocument(status);
   const degraded = agents.degraded > 0 ? `, ${formatNumber(agents.degraded)} of them degraded` : "";
+  const running = frozenCountsOf(mesh).upAgents?.running ?? agents.active;
   const share =
-    agents.total === 0 ? "no agent" : `${formatShare(agents.active, agents.total)} of the agents`;
+    agents.total === 0 ? "no agent" : `${formatShare(running, agents.total)} of the agents`;
   const active = `${mode}, ${share} active${degraded}`;
   if (frozen[0]?.isForSnapshot) return checkLine("mesh", "ok", `${mode}, paused for a snapshot`);
   if (frozen.length > 0) {

@@ -132,16 +132,32 @@ export function freezeFinder(mesh: Mesh): (agent: AgentPlace) => readonly Frozen
 /** How many of the agents that are up are frozen, and how many run. */
 export interface FrozenCounts {
   /** Absent if none is frozen. */
-  readonly upAgents?: { readonly frozen: number; readonly running: number };
+  readonly upAgents?: UpCounts;
+}
+
+/** Of the agents or children that are up: those that are frozen, and the others. */
+export interface UpCounts {
+  readonly frozen: number;
+  readonly running: number;
 }
 
 /** Counts them in a place, or in the whole mesh. Reads shared memory only. */
 export function frozenCountsOf(mesh: Mesh, within = "all"): FrozenCounts {
-  if (!mesh.status().frozen?.length) return {};
+  const { frozen, up } = frozenAgentsOf(mesh, within);
+  return frozen.length === 0
+    ? {}
+    : { upAgents: { frozen: frozen.length, running: up - frozen.length } };
+}
+
+/** The agents of a selection that are up but frozen. `up` includes those that run, and is 0 while nothing is frozen. */
+export function frozenAgentsOf(
+  mesh: Mesh,
+  within = "all",
+): { readonly frozen: readonly AgentImpedance[]; readonly up: number } {
+  if (!mesh.status().frozen?.length) return { frozen: [], up: 0 };
   const freezes = freezeFinder(mesh);
   const up = mesh.agents({ within, state: "active", limit: mesh.topology.agents });
-  const frozen = up.filter((row) => freezes(row).length > 0).length;
-  return frozen === 0 ? {} : { upAgents: { frozen, running: up.length - frozen } };
+  return { frozen: up.filter((row) => freezes(row).length > 0), up: up.length };
 }
 
 /** The freezes that pause the agent at an address. */

@@ -131,6 +131,7 @@ export function renderNameReport(report: NameReport, style: Style): string {
     isWhole &&
     unreadable === undefined &&
     report.barriers === undefined &&
+    report.upChildren === undefined &&
     !report.children?.quarantined
   )
     lines.push(styleState("healthy", style));

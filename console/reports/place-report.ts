@@ -250,7 +250,7 @@ export function renderPlace(report: PlaceReport, style: Style): string {
   lines.push(...concernLines(report.concerns ?? [], style));
   lines.push(...barrierLines(barriers, style));
   if (report.recommendation !== null) lines.push(`Recommendation: ${report.recommendation}`);
-  else if (agents.active === agents.total && barriers.length === 0)
+  else if (agents.active === agents.total && barriers.length === 0 && !report.upChildren)
     lines.push(styleState("healthy", style));
   return lines.join("\n");
 }

@@ -13,7 +13,7 @@ import {
 } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 import type { FrozenCounts } from "./barriers.ts";
-import { childLines } from "./child-counts.ts";
+import { childLines, type FrozenChildren } from "./child-counts.ts";
 import { type Concern, concernLines, recommendationFor } from "./concerns.ts";
 import { eventCountLine, eventDetailLines } from "./event-backlog.ts";
 import { type KindTable, kindLines } from "./kind-counts.ts";
@@ -23,7 +23,8 @@ import { describeIncompatible, describeOutage } from "./silent-nodes.ts";
 /** The status as `status --json` and the end of `start --json` print it. */
 export interface StatusDocument
   extends Omit<MeshStatus, "workers" | "lastCascadeMs">,
-    FrozenCounts {
+    FrozenCounts,
+    FrozenChildren {
   readonly mode: OperatingMode;
   readonly conflictsLastHour: number;
   /** How long ago the last cascade ended, ms; null when there was none. */

@@ -16,6 +16,7 @@ import {
   stateOf,
 } from "../terminal/row.ts";
 import { type Style, styleState } from "../terminal/style.ts";
+import { freezeFinder, frozenAgentsOf } from "./barriers.ts";
 import { type MemberPlaces, placesInWords, placesOf } from "./member-places.ts";
 import { restartsInWords } from "./restart-counts.ts";
 
@@ -24,7 +25,10 @@ export interface TreeNode {
   readonly address: string;
   /** Agents below, or 1 for an agent. */
   readonly agents: number;
+  /** Includes those that are frozen. */
   readonly active: number;
+  /** How many of the active agents are frozen, or 1 for a frozen child; absent if none is. */
+  readonly frozen?: number;
   readonly meanImpedance: number;
   /** Only for a group, cluster or role: how full its parts with `max` are; absent if it has none. */
   readonly places?: readonly MemberPlaces[];
@@ -48,7 +52,27 @@ export async function treeOf(
   depth: number,
 ): Promise<TreeNode> {
   const tree = topologyOf(mesh, address, depth);
-  return withRestarts(await withChildren(mesh, tree, depth), await restartsBelow(mesh, address));
+  const whole = withFrozen(mesh, await withChildren(mesh, tree, depth));
+  return withRestarts(whole, await restartsBelow(mesh, address));
+}
+
+/** Adds the number of frozen agents to each node. */
+function withFrozen(mesh: Mesh, root: TreeNode): TreeNode {
+  const sums = sumsOf(mesh, frozenAgentsOf(mesh).frozen, () => 1);
+  const freezes = freezeFinder(mesh);
+  const counted = (node: TreeNode): TreeNode => {
+    const below = node.below.map(counted);
+    const isOne = node.agent !== undefined || node.child !== undefined;
+    const isFrozen = isOne && freezes(node.agent ?? { agentId: node.address }).length > 0;
+    // A role or a kind has no sum, but lists all its agents.
+    const ofGroup =
+      sums.get(node.address) ?? below.reduce((sum, { frozen = 0 }) => sum + frozen, 0);
+    const frozen = isOne ? Number(isFrozen) : ofGroup;
+    // A summary is as old as its last heartbeat.
+    const shown = Math.min(frozen, node.active);
+    return { ...node, ...(shown > 0 && { frozen: shown }), below };
+  };
+  return counted(root);
 }
 
 /** Adds the spawned children that are at most `depth` levels below a node. Each parent's worker is asked. */
@@ -72,10 +96,21 @@ interface Restarts {
 
 async function restartsBelow(mesh: Mesh, within: string | undefined): Promise<Restarts> {
   const filter = { ...defined({ within }), restarts: true, limit: mesh.topology.agents };
+  const rows = await mesh.listAgents(filter);
+  const sums = sumsOf(mesh, rows, ({ restarts = 0 }) => restarts);
+  return { sums, ofChildren: new Map(rows.map((row) => [row.agentId, row.childRestarts])) };
+}
+
+/** By the address of an agent, a cluster, a group or a sector: the sum over the rows at or below it. */
+function sumsOf<Row extends Pick<AgentRow, "agentId" | "clusterId" | "sectorId">>(
+  mesh: Mesh,
+  rows: readonly Row[],
+  countOf: (row: Row) => number,
+): ReadonlyMap<string, number> {
   const sums = new Map<string, number>();
   const { tree } = mesh.topology;
-  const rows = await mesh.listAgents(filter);
-  for (const { agentId, clusterId, sectorId, restarts = 0 } of rows) {
+  for (const row of rows) {
+    const { agentId, clusterId, sectorId } = row;
     const group = tree?.layout[tree.groupOf[tree.clusterNamed.get(clusterId) ?? -1]]?.name;
     for (const address of new Set([
       agentId,
@@ -84,9 +119,9 @@ async function restartsBelow(mesh: Mesh, within: string | undefined): Promise<Re
       sectorId,
       "orchestrator",
     ]))
-      sums.set(address, (sums.get(address) ?? 0) + restarts);
+      sums.set(address, (sums.get(address) ?? 0) + countOf(row));
   }
-  return { sums, ofChildren: new Map(rows.map((row) => [row.agentId, row.childRestarts])) };
+  return sums;
 }
 
 function withRestarts(node: TreeNode, counts: Restarts): TreeNode {
@@ -125,7 +160,7 @@ function topologyOf(mesh: Mesh, address: string | undefined, depth: number): Tre
 /** The agents of a role, those of a kind (`lamp:*`) that are in memory, or the one with a name, below that selection. */
 export async function namedTreeOf(mesh: Mesh, address: string): Promise<TreeNode> {
   const rows = await mesh.listAgents({ within: address, limit: mesh.topology.agents });
-  return withPlaces(mesh, totalOf(address, rows.map(agentNode)));
+  return withFrozen(mesh, withPlaces(mesh, totalOf(address, rows.map(agentNode))));
 }
 
 /** The tree as an outline. */
@@ -225,18 +260,21 @@ function branchOf(node: TreeNode, parent: string, style: Style): Branch {
 }
 
 function summary(node: TreeNode, style: Style): string {
-  if (node.child !== undefined) return styleState(node.child.state, style);
-  return node.agent === undefined ? health(node, style) : work(node.agent, style);
+  const frozen = node.frozen === undefined ? undefined : style.yellow("frozen");
+  if (node.child !== undefined) return frozen ?? styleState(node.child.state, style);
+  return node.agent === undefined ? health(node, style) : work(node.agent, frozen, style);
 }
 
 function health(node: TreeNode, style: Style): string {
-  const counts = `${formatNumber(node.active)}/${formatNumber(node.agents)} active`;
-  const styled = node.active === node.agents ? counts : style.yellow(counts);
+  const running = node.active - (node.frozen ?? 0);
+  const frozen = node.frozen === undefined ? "" : `, ${formatNumber(node.frozen)} frozen`;
+  const counts = `${formatNumber(running)}/${formatNumber(node.agents)} active${frozen}`;
+  const styled = running === node.agents ? counts : style.yellow(counts);
   return `${styled}, impedance ${formatNumber(node.meanImpedance)}`;
 }
 
-function work(agent: AgentRow, style: Style): string {
-  const state = styleState(stateOf(agent), style) + probeNote(agent);
+function work(agent: AgentRow, frozen: string | undefined, style: Style): string {
+  const state = (frozen ?? styleState(stateOf(agent), style)) + probeNote(agent);
   return [
     agent.isUnclassified ? state : `${state} ${className(agent.agentClass)}`,
     `impedance ${formatNumber(agent.impedanceScore)}`,

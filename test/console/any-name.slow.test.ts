@@ -169,6 +169,35 @@ test("the letters and log lines of a place include those of its children", async
   });
 });
 
+test("status, health and tree agree that frozen agents and children are not active", async () => {
+  const { mesh, run, json } = await depots();
+  const page = async (line: string) => (await run(line)).text;
+  await until("the summaries", async () => (await page("tree")).includes("4/4 active"));
+  await mesh.freeze("depot-rome");
+  expect(await call(mesh, "depot-rome/site/P0", 1)).toBe(1);
+  expect(await page("status")).toContain("Children: 8 / 8 active");
+  await mesh.thaw();
+
+  await mesh.freeze("depot-oslo/sensor");
+  await mesh.freeze("probe");
+  expect(await page("status")).toMatch(/Agents: 3 \/ 4 active \(75(\.0+)?%\), 1 frozen/);
+  expect(await page("status")).toContain("Children: 0 / 8 active, 8 frozen");
+  expect(await page("status depot-oslo")).toContain("Children: 0 / 4 active, 4 frozen");
+  expect(await page("health")).toMatch(/75(\.0+)?% of the agents active/);
+  const outline = await page("tree --depth 3");
+  expect(outline).toMatch(/orchestrator +3\/4 active, 1 frozen/);
+  expect(outline).toMatch(/depot-oslo +1\/2 active, 1 frozen/);
+  expect(outline).toMatch(/sensor-SN7 +frozen/);
+  expect(await page("tree depot-oslo --depth 2")).toMatch(/P1 +frozen/);
+  expect(await page("tree sensor")).toMatch(/sensor +1\/2 active, 1 frozen/);
+  expect(await json("tree")).toMatchObject({ active: 4, frozen: 1 });
+  expect(await json("status")).toMatchObject({
+    agents: { active: 4 },
+    children: { active: 8 },
+    upChildren: { frozen: 8, running: 0 },
+  });
+});
+
 const ONE_SITE = { agent, tree: { depot: { agents: { site: 1 } } } };
 
 async function avoidedChildren(mesh): Promise<string[]> {

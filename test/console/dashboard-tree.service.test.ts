@@ -77,4 +77,7 @@ testWith("chromium")("the page counts children, and its search opens one by its 
   await page.keyboard.press("Enter");
   await page.locator("#agent-title", { hasText: "/P1" }).waitFor();
   await page.locator("#agent", { hasText: "unreadable reading" }).waitFor();
+  for (const scope of ["depot/site", "depot/site/P2"]) await mesh.freeze(scope);
+  for (const hasText of [/Agents0 \/ 1 active \S+, 1 frozen/, "Children2 / 4 active, 1 frozen"])
+    await page.locator("#status", { hasText }).waitFor();
 });

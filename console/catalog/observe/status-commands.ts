@@ -11,7 +11,7 @@ import {
 } from "../../command/parameters.ts";
 import { GROUP_OR_NAME, group, groupOrName, needsTree } from "../../command/values.ts";
 import { frozenCountsOf } from "../../reports/barriers.ts";
-import { childrenWithin } from "../../reports/child-counts.ts";
+import { childrenWithin, frozenChildrenOf } from "../../reports/child-counts.ts";
 import { concernsOf } from "../../reports/concerns.ts";
 import { kindsOf } from "../../reports/kind-counts.ts";
 import { type NameReport, nameReport, renderNameReport } from "../../reports/name-report.ts";
@@ -74,6 +74,7 @@ export const statusCommand: MeshCommand = meshCommand({
       return {
         ...statusDocument(mesh.status(), kinds, concerns),
         ...frozenCountsOf(mesh),
+        ...(await frozenChildrenOf(mesh)),
         ...waitingOf(mesh),
       };
     }

@@ -13,7 +13,8 @@ export function showStatus(status: Status, health: FeedHealth | undefined, nowMs
   const toneOf = (...checks: readonly string[]): string =>
     TONES[worstOf(health?.filter(({ name }) => checks.includes(name)) ?? [])];
   const { agents, sectors, lastCascadeMs } = status;
-  const active = agents.total === 0 ? 1 : agents.active / agents.total;
+  const { running = agents.active, frozen: paused } = status.upAgents ?? {};
+  const active = agents.total === 0 ? 1 : running / agents.total;
   byId("uptime").textContent = `up ${duration(status.uptimeMs)}`;
   fill(
     byId("status"),
@@ -22,7 +23,7 @@ export function showStatus(status: Status, health: FeedHealth | undefined, nowMs
       "Agents",
       agents.total === 0
         ? "none active"
-        : `${count(agents.active)} / ${count(agents.total)} active (${share(active)})`,
+        : `${count(running)} / ${count(agents.total)} active (${share(active)})${frozenNote(paused)}`,
       toneOf("mesh", "churn", "devices and services"),
     ),
     ...childFacts(status),
@@ -81,10 +82,14 @@ function worstOf(findings: FeedHealth): keyof typeof TONES {
   return findings.length > 0 ? "attention" : "ok";
 }
 
-function childFacts({ children }: Status): HTMLElement[] {
+function frozenNote(frozen: number | undefined): string {
+  return frozen === undefined ? "" : `, ${count(frozen)} frozen`;
+}
+
+function childFacts({ children, upChildren }: Status): HTMLElement[] {
   if (children === undefined) return [];
   const { total, active, quarantined } = children;
-  const counts = `${count(active)} / ${count(total)} active`;
+  const counts = `${count(upChildren?.running ?? active)} / ${count(total)} active${frozenNote(upChildren?.frozen)}`;
   if (quarantined === 0) return [fact("Children", counts)];
   return [fact("Children", `${counts}, ${count(quarantined)} quarantined`, "poor")];
 }
