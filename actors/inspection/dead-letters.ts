@@ -6,6 +6,7 @@ import type {
   DiscardFilter,
 } from "../../base/api/mesh/dead-letter-api.ts";
 import { DEAD_LETTER_REASONS, isExpendable } from "../../base/api/mesh/dead-letter-reasons.ts";
+import type { ReplayFilter } from "../../base/api/mesh/replay-choice.ts";
 import { attempt } from "../../base/coordination/primitives/values.ts";
 import { refWithTag } from "../../base/coordination/registry/child-ref.ts";
 import { isInTreePart, withTreeName } from "../../base/coordination/topology/address.ts";
@@ -37,7 +38,7 @@ import { EventLetters, type FailedEvent } from "./event-letters.ts";
 import { type FailedCall, FailedCalls } from "./failed-calls.ts";
 import { isMemberTarget, memberRefOf, nameOfMember, rowOfMember } from "./member-letters.ts";
 import { RecentLetters } from "./recent-letters.ts";
-import { type ReplayFilter, replayAll } from "./replay-all.ts";
+import { replayAll } from "./replay-all.ts";
 import { type StoredLetter, StoredLetters } from "./stored-letters.ts";
 
 /** The number of replayed letter ids that are remembered: as many letters as other nodes list of this one. */

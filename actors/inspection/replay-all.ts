@@ -1,20 +1,19 @@
 import { InvalidOptionError } from "../../base/api/actor/errors.ts";
-import type { DeadLetter, DeadLetters } from "../../base/api/mesh/dead-letter-api.ts";
+import type { DeadLetters } from "../../base/api/mesh/dead-letter-api.ts";
 import { DEAD_LETTER_REASONS } from "../../base/api/mesh/dead-letter-reasons.ts";
+import {
+  chooseLetters,
+  type LetterRef,
+  type ReplayFilter,
+} from "../../base/api/mesh/replay-choice.ts";
 
 /** Letters that are resent together, so that they share a write of the journal. */
 const BATCH = 256;
 
-/** The filter of `list`, whose `limit` here keeps the oldest letters. */
-export type ReplayFilter = NonNullable<Parameters<DeadLetters["replayAll"]>[0]>;
-
-/** The part of that filter that a node applies to its own letters. */
+/** The part of a replay's filter that a node applies to its own letters. */
 export type LetterFilter = Pick<ReplayFilter, "reason" | "target">;
 
-/** What {@link replayAll} needs to know of a letter. */
-export type LetterRef = Pick<DeadLetter, "id" | "atMs" | "node" | "callerGaveUp">;
-
-/** The same, as one node sends it to another. */
+/** A {@link LetterRef}, as one node sends it to another. */
 export type MatchedLetter = [id: number, atMs: number, callerGaveUp?: true];
 
 /** The letters that {@link replayAll} works on. */
@@ -45,26 +44,6 @@ export async function replayAll(
     replayed += accepted.filter(Boolean).length;
   }
   return { replayed, remaining: wanted - replayed, ...(leftOut > 0 && { leftOut }) };
-}
-
-/**
- * Of the letters that match a filter's reason and target, those that a replay resends, oldest first. `wanted` is their
- * number without the filter's limit, and `leftOut` counts the calls whose caller gave up.
- */
-export function chooseLetters<Letter extends LetterRef>(
-  listed: readonly Letter[],
-  { reason, node, limit }: ReplayFilter,
-): { chosen: Letter[]; wanted: number; leftOut: number } {
-  const matching = listed
-    .filter((letter) => node === undefined || letter.node === node)
-    .sort((one, other) => one.atMs - other.atMs || one.id - other.id);
-  // A caller that was told of a timeout has usually repeated its call.
-  const wanted = matching.filter(({ callerGaveUp }) => !callerGaveUp || reason !== undefined);
-  return {
-    chosen: wanted.slice(0, limit),
-    wanted: wanted.length,
-    leftOut: matching.length - wanted.length,
-  };
 }
 
 /** A missing filter must not replay everything. */

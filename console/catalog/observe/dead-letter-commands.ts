@@ -1,9 +1,9 @@
 /** `dead-letters`: lists, counts, replays and discards undeliverable messages. */
 
-import { chooseLetters, type ReplayFilter } from "../../../actors/inspection/replay-all.ts";
 import type { DeadLetter, DeadLetters } from "../../../base/api/mesh/dead-letter-api.ts";
 import { DEAD_LETTER_REASONS } from "../../../base/api/mesh/dead-letter-reasons.ts";
 import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
+import { chooseLetters, type ReplayFilter } from "../../../base/api/mesh/replay-choice.ts";
 import { defined } from "../../../base/coordination/primitives/values.ts";
 import { indexOfAddress } from "../../../base/coordination/topology/address.ts";
 import { briefly, type MeshCommand, meshCommand } from "../../command/command.ts";

@@ -2,12 +2,12 @@ import type { DeadLetterStore } from "../../../../actors/inspection/dead-letters
 import { checkDiscardFilter } from "../../../../actors/inspection/discard-filter.ts";
 import {
   type LetterFilter,
-  type LetterRef,
   type MatchedLetter,
   replayAll,
 } from "../../../../actors/inspection/replay-all.ts";
 import { MeshError } from "../../../../base/api/actor/errors.ts";
 import type { DeadLetters } from "../../../../base/api/mesh/dead-letter-api.ts";
+import type { LetterRef } from "../../../../base/api/mesh/replay-choice.ts";
 import {
   childAddressOn,
   parseChildAddress,
