@@ -15,7 +15,7 @@ import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { blocksOf, fileName } from "../support/snippets.ts";
+import { fileOf } from "../support/snippets.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 /** A file that only this kind of thread loads. */
@@ -27,7 +27,7 @@ const THREADS = {
   conflicts: "log-thread.js",
 };
 
-const KINDS = blocksOf("README.md").find((block) => fileName(block) === "kinds.js")?.text ?? "";
+const KINDS = fileOf("docs/first-mesh.md", "kinds.js").text;
 const PROGRAM = `
 import { createMesh } from "mesh-30k";
 
@@ -37,7 +37,7 @@ await mesh.all("lamp", { at: "in 2s" }).set("green");
 await mesh.stop();
 `;
 
-/** Runs `program` next to the README's kinds. Returns its directory, and the scripts of each kind of thread. */
+/** Runs `program` next to the guide's kinds. Returns its directory, and the scripts of each kind of thread. */
 async function run(program: string): Promise<{ cwd: string; threads: Record<string, string[]> }> {
   const cwd = mkdtempSync(join(tmpdir(), "mesh-loading-"));
   onTestFinished(() => rmSync(cwd, { recursive: true }));

@@ -1,4 +1,4 @@
-// The README's fleet: its mesh.yaml and its conversation, with a service that is dead until a script in place of Docker starts it.
+// The restart in docs/services.md: its restarts.yaml and its conversation, with a service that is dead until a script in place of Docker starts it.
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { symlinkSync, writeFileSync } from "node:fs";
@@ -20,7 +20,7 @@ async function listen(server: Server): Promise<string> {
   return `${host}:${(server.address() as AddressInfo).port}`;
 }
 
-test("the dead service of the README's fleet is restarted, reported and listed", async () => {
+test("the dead service of the guide's fleet is restarted, reported and listed", async () => {
   const [auth, billing] = [1, 2].map(() => createServer((_, response) => response.end()));
   const [webhook, billingAt] = [await recordingWebhook(), await listen(billing)];
   billing.close();
@@ -32,16 +32,16 @@ test("the dead service of the README's fleet is restarted, reported and listed",
     "https://hooks.example/T0/B0": webhook.url,
     "      members:": "      startup: 5s\n      members:",
   };
-  const config = placed(fileOf("README.md", "mesh.yaml").text, places);
+  const config = placed(fileOf("docs/services.md", "restarts.yaml").text, places);
   expect(config).not.toContain("https:");
-  const clone = join(projectWith({ "clone/mesh.yaml": config }).directory, "clone");
+  const clone = join(projectWith({ "clone/restarts.yaml": config }).directory, "clone");
   symlinkSync(join(ROOT, "runtime"), join(clone, "runtime"));
   const [node, script] = docker.restart;
   writeFileSync(join(clone, "docker"), `#!/bin/sh\nexec "${node}" "${script}" "$@"\n`, {
     mode: 0o755,
   });
 
-  const { typed, shown } = consoleOf("README.md", "$ node runtime start --config");
+  const { typed, shown } = consoleOf("docs/services.md", "$ node runtime start --config");
   const [start, question] = typed;
   await using terminal = new Terminal(clone, {}, { MESH_WORKERS: "1", MESH_HEARTBEAT: "5s" });
   terminal.type(`PATH="${clone}:$PATH" ${start}`);

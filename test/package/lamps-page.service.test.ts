@@ -1,4 +1,4 @@
-// The README's kind, with a server and a page in a browser.
+// The kind of docs/first-mesh.md, with a server and a page in a browser.
 import { expect } from "vitest";
 import { browse, startServer } from "../support/pages.ts";
 import { testWith } from "../support/programs.ts";
@@ -14,8 +14,8 @@ const PAGE = `<button id="one">Gold</button> <button id="all">All green in a sec
   one.onclick = () => mesh.get("lamp", key).set("gold");
   all.onclick = () => mesh.all("lamp", { at: "in 1s" }).set("green");
 
-  const color = await mesh.watch("lamp", key).color(); // stays current, also across restarts
-  color.subscribe((value) => (document.body.style.background = value));
+  const status = await mesh.watch("lamp", key).status(); // stays current, also across restarts
+  status.subscribe(({ color }) => (document.body.style.background = color));
 </script>
 `;
 const SERVER = `import { createReadStream } from "node:fs";
@@ -23,7 +23,7 @@ import { createServer } from "node:http";
 import { attachMesh, createMesh } from "mesh-30k";
 
 const mesh = await createMesh({ kinds: "./kinds.js", dataDir: ".lamps" });
-for (const key of ["porch", "hall"]) await mesh.get("lamp", key).color(); // creates them
+for (const key of ["porch", "hall"]) await mesh.get("lamp", key).status(); // creates them
 const server = createServer((_, response) => createReadStream("index.html").pipe(response));
 await attachMesh(mesh, server.listen(0, "127.0.0.1"), {});
 `;
@@ -33,7 +33,7 @@ const STOP = 'process.once("SIGTERM", () => mesh.stop().then(() => process.exit(
 /** The lamps follow their agents, all turn green, and they are still green after a restart. */
 async function playLamps(program: string, ...flags: string[]): Promise<void> {
   const { directory } = projectWith({
-    "kinds.js": fileOf("README.md", "kinds.js").text,
+    "kinds.js": fileOf("docs/first-mesh.md", "kinds.js").text,
     "index.html": PAGE,
     "server.js": SERVER + STOP + PRINT_PORT,
   });
@@ -54,8 +54,6 @@ async function playLamps(program: string, ...flags: string[]): Promise<void> {
   await shown("green");
 }
 
-testWith("chromium")("the README's kind runs on Node", () => playLamps(process.execPath));
-testWith("chromium", "bun")("the README's kind runs on Bun", () => playLamps("bun"));
-testWith("chromium", "deno")("the README's kind runs on Deno", () =>
-  playLamps("deno", "run", "-A"),
-);
+testWith("chromium")("the guide's kind runs on Node", () => playLamps(process.execPath));
+testWith("chromium", "bun")("the guide's kind runs on Bun", () => playLamps("bun"));
+testWith("chromium", "deno")("the guide's kind runs on Deno", () => playLamps("deno", "run", "-A"));
