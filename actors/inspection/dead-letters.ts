@@ -9,7 +9,11 @@ import { DEAD_LETTER_REASONS, isExpendable } from "../../base/api/mesh/dead-lett
 import type { ReplayFilter } from "../../base/api/mesh/replay-choice.ts";
 import { attempt } from "../../base/coordination/primitives/values.ts";
 import { refWithTag } from "../../base/coordination/registry/child-ref.ts";
-import { isInTreePart, withTreeName } from "../../base/coordination/topology/address.ts";
+import {
+  isInNumericPlace,
+  isInTreePart,
+  withTreeName,
+} from "../../base/coordination/topology/address.ts";
 import { namesOfMember } from "../../base/coordination/topology/live-names.ts";
 import { mostAffected } from "../../base/platform/logging/repeat-limit.ts";
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
@@ -76,8 +80,8 @@ export interface DeadLetterHost extends AddressView, OffloaderHost {
   ): Promise<boolean>;
   /** The name of the actor in `row` that has sent the message numbered `sequence`. */
   senderOf(row: number, sequence: number): string;
-  /** The address of the fixed agent that the child in `row` descends from; undefined if the row has had no child. */
-  ancestorOf(row: number): string | undefined;
+  /** The address of the fixed agent that the child with this row and stamp descends from; undefined if another child has taken the row. */
+  ancestorOf(row: number, stamp: number): string | undefined;
   /** `store` writes a letter to the journal, and `erase` deletes one. */
   store(record: CutDeadLetter): void;
   erase(record: CutDeadLetter): void;
@@ -195,7 +199,7 @@ export class DeadLetterStore implements DeadLetters {
     const isStored = Frame.hash(words, word) === STORED_LETTER;
     const callerGaveUp = Frame.hash(words, word) === ABANDONED_LETTER;
     const isOfChild = facts.target >= topology.spawnBase;
-    const childOf = isOfChild ? this.#host.ancestorOf(facts.target) : undefined;
+    const childOf = isOfChild ? this.#host.ancestorOf(facts.target, stamp) : undefined;
     const letter = this.#letterOf({ ...facts, childOf }, message, isStored, callerGaveUp);
     this.#countTarget(letter.target, 1 + unlisted);
     if (isOfChild && stamp > 0)
@@ -424,12 +428,13 @@ export class DeadLetterStore implements DeadLetters {
       .reverse();
   }
 
-  /** Whether a letter was for an address, a kind (`lamp:*`), or an agent of a cluster, group or role of the tree or its child. */
+  /** Whether a letter was for an address, a kind (`lamp:*`), or an agent of a sector, cluster, group or role, or its child. */
   isFor({ target, childOf }: DeadLetter, wanted: string): boolean {
     const { topology } = this.#host;
     const name = withTreeName(topology, wanted);
     const placed = childOf ?? target;
     if (isSelected(target, name) || isInTreePart(topology, placed, name)) return true;
+    if (isInNumericPlace(topology, placed, wanted)) return true;
     return namesOfMember(topology.tree, placed).includes(name);
   }
 

@@ -59,7 +59,8 @@ export function deadLetterHost(main: DeadLetterHostParts): DeadLetterHost {
       return nameOfMember(topology, senderRefOf(topology, registry, row, sequence));
     },
 
-    ancestorOf(row: number): string | undefined {
+    ancestorOf(row: number, stamp: number): string | undefined {
+      if (stamp > 0 && stamp - 1 !== view.registry.childTag[row]) return undefined;
       const home = view.routes.homeOf(row);
       return home === row ? undefined : addressIn(view, home);
     },

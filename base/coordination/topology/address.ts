@@ -148,6 +148,12 @@ export function isInTreePart(topology: Topology, address: string, name: string):
   return [agent, cluster, group, role, `${cluster}/${role}`, `${group}/${role}`].includes(name);
 }
 
+/** Whether `address` is a fixed agent of the sector or cluster that has the numeric address `place`. */
+export function isInNumericPlace(topology: Topology, address: string, place: string): boolean {
+  const row = place.startsWith("sector-") ? indexOfAddress(topology, address) : -1;
+  return row >= 0 && `${numericAddressOf(topology, row)}/`.startsWith(`${place}/`);
+}
+
 /** What an error expects in place of a text that is no agent's address. */
 export function expectedAgent(topology: Topology, given: string): string {
   const { tree } = topology;

@@ -79,7 +79,7 @@ export const deadLettersCommand: MeshCommand = meshCommand({
     ),
     target: addressOption(
       "an address",
-      "filter by target: an address, a name of the tree, or a kind such as lamp:*",
+      "filter by target: an agent, a sector or cluster, a name of the tree, or a kind such as lamp:*",
       NO_EXPORT,
     ),
     all: flagOption("replay or discard every dead letter"),
