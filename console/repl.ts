@@ -342,8 +342,9 @@ export class Repl {
         codeOf(error) === "MESH_UNKNOWN_ACTOR" ||
         (codeOf(error) === "CONSOLE_USAGE" && TAKE_TREE_NAMES.includes(command.name)) ||
         (codeOf(error) === "MESH_UNKNOWN_KIND" && !namesAction(this.#frontEnd.commands, line));
-      if (!isUnknown) throw error;
-      if (form === "page" && this.#dialogue.forms.saysElse(line)) return this.#dialogue.take(line);
+      if (isUnknown && form === "page" && this.#dialogue.forms.saysElse(line))
+        return this.#dialogue.take(line);
+      // Commands have several codes for a name that they do not know.
       this.#dialogue.noteUnknownName();
       throw error;
     }

@@ -12,6 +12,7 @@ import { refWithTag } from "../../base/coordination/registry/child-ref.ts";
 import {
   isInNumericPlace,
   isInTreePart,
+  numericAddressOf,
   withTreeName,
 } from "../../base/coordination/topology/address.ts";
 import { namesOfMember } from "../../base/coordination/topology/live-names.ts";
@@ -200,7 +201,14 @@ export class DeadLetterStore implements DeadLetters {
     const callerGaveUp = Frame.hash(words, word) === ABANDONED_LETTER;
     const isOfChild = facts.target >= topology.spawnBase;
     const childOf = isOfChild ? this.#host.ancestorOf(facts.target, stamp) : undefined;
-    const letter = this.#letterOf({ ...facts, childOf }, message, isStored, callerGaveUp);
+    const formerChild =
+      isOfChild && childOf === undefined ? numericAddressOf(topology, facts.target) : undefined;
+    const letter = this.#letterOf(
+      { ...facts, childOf, formerChild },
+      message,
+      isStored,
+      callerGaveUp,
+    );
     this.#countTarget(letter.target, 1 + unlisted);
     if (isOfChild && stamp > 0)
       this.#childRefs.set(letter, refWithTag(topology, facts.target, stamp - 1));
@@ -341,7 +349,11 @@ export class DeadLetterStore implements DeadLetters {
   }
 
   #letterOf(
-    facts: Omit<CutDeadLetter, "origin" | "payload"> & { readonly childOf?: string | undefined },
+    facts: Omit<CutDeadLetter, "origin" | "payload"> & {
+      readonly childOf?: string | undefined;
+      /** The address of a child whose row has passed to another, without that one's name. */
+      readonly formerChild?: string | undefined;
+    },
     message: unknown,
     isStored: boolean,
     callerGaveUp = false,
@@ -353,7 +365,7 @@ export class DeadLetterStore implements DeadLetters {
     const recipient =
       failed?.event.agent ??
       (memberRef === undefined
-        ? recipientOf(host, target, message)
+        ? (facts.formerChild ?? recipientOf(host, target, message))
         : nameOfMember(host.topology, memberRef));
     const hasHeader =
       isName(host, recipient) && Array.isArray(message) && message[1] === HEADER_VERB;
@@ -430,6 +442,7 @@ export class DeadLetterStore implements DeadLetters {
 
   /** Whether a letter was for an address, a kind (`lamp:*`), or an agent of a sector, cluster, group or role, or its child. */
   isFor({ target, childOf }: DeadLetter, wanted: string): boolean {
+    if (wanted === "all") return true;
     const { topology } = this.#host;
     const name = withTreeName(topology, wanted);
     const placed = childOf ?? target;

@@ -18,10 +18,14 @@ const DESCRIBING = /^(?:that|which|who|whose|where|with|without|having)$/;
 const LOCATING = /^(?:in|of|at|on)$/;
 /** A last clause that only says which agents were meant: "restart the sensors, the silent ones". */
 const AFTERTHOUGHT = /[,:;][^,:;]*\bones\b[^,:;]*$/i;
-/** Before a role, these words pick some of its agents. "The" does so before a singular. */
+/** Before a role, these words pick some of its agents. */
 const PICKING = /^(?:those|these|that|this|an?|one|another|its|their)$/;
-/** Letters and then digits, as in a serial number. A percentile, such as p99, is none. */
-const CODE = /^(?!p\d\d$)\p{L}+\d\w*$/u;
+/** These do so only before a singular: "the hub", but not "the hubs". */
+const PICKING_ONE = /^(?:the|my|our|any|some)$/;
+/** A serial number, such as SN7 or sn0042. Words such as "top5", "sha256" and "P99" are none. */
+const CODE = /^(?:(?!P\d\d$)\p{Lu}+\d|\p{L}+\d{4})\w*$/u;
+/** Words for a place that are no names of the tree. */
+const PLACE = /^(?:t?here|(?:sector|cluster)s?(?:-.*)?)$/;
 /** The end of a clause. */
 const CLAUSE_END = /[,;.?!](?:\s|$)|\s(?:and|then|because)\s|$/i;
 
@@ -59,7 +63,7 @@ export function ignoredDescription(
 
 /** The first ignored word that looks like an agent's key, as in "show the logs of SN7". */
 export function ignoredKey(sentence: string, meansTheSame: MeansTheSame): string | undefined {
-  const codes = wordsIn(sentence).filter(({ text }) => CODE.test(text));
+  const codes = wordsIn(sentence).filter(({ from, to }) => CODE.test(sentence.slice(from, to)));
   return firstIgnored(sentence, codes, meansTheSame);
 }
 
@@ -69,9 +73,28 @@ export function pickedFrom(sentence: string, roles: readonly string[]): string |
   const at = words.findIndex(({ text }, index) => {
     const noun = words[index + 1];
     if (noun === undefined || roleNamed(noun, roles) === undefined) return false;
-    return PICKING.test(text) || (text === "the" && !noun.text.endsWith("s"));
+    return PICKING.test(text) || (PICKING_ONE.test(text) && !noun.text.endsWith("s"));
   });
   return at < 0 ? undefined : sentence.slice(words[at].from, words[at + 1].to);
+}
+
+/**
+ * The first word for a place other than the `targets`. Next to a role it means only the role's agents in that place, as in
+ * "in site-2, pause the sensors". `isName` recognizes the names of the tree.
+ */
+export function otherPlaceIn(
+  sentence: string,
+  targets: readonly string[],
+  roles: readonly string[],
+  isName: (word: string) => boolean,
+): string | undefined {
+  const place = wordsIn(sentence.replaceAll(/'s\b/g, "")).find((word) => {
+    const role = roleNamed(word, roles);
+    return role === undefined
+      ? PLACE.test(word.text) || isName(word.text)
+      : !targets.includes(role);
+  });
+  return place?.text;
 }
 
 /** The first ignored pronoun for several agents. */

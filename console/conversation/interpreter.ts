@@ -19,6 +19,7 @@ import {
   ignoredKey,
   ignoredName,
   ignoredPronoun,
+  otherPlaceIn,
   pickedFrom,
 } from "./ignored-words.ts";
 import { namesAgent, Referents } from "./referents.ts";
@@ -130,14 +131,32 @@ export class Interpreter {
       .filter(({ arguments: args }) => args.agents === undefined)
       .map(({ arguments: args }) => targetOf(args));
     if (key !== undefined || targets.every(namesAgent)) return key;
-    const wholeRoles = this.roles.filter(
-      (role) => targets.includes(role) && !this.standIns.isUnique(role),
-    );
     const isForMesh = targets.includes("all") && !WHOLE_MESH.test(sentence);
     return (
-      pickedFrom(sentence, wholeRoles) ??
+      this.#limitOfRoles(sentence, meanings, targets) ??
       ignoredDescription(sentence, this.roles, meansTheSame) ??
       (isForMesh ? ignoredPronoun(sentence, meansTheSame) : undefined)
+    );
+  }
+
+  /** Words by which a sentence means less than the whole roles among the `targets` of its changes. */
+  #limitOfRoles(
+    sentence: string,
+    meanings: readonly Understanding[],
+    targets: readonly string[],
+  ): string | undefined {
+    const { roles, standIns } = this;
+    const whole = roles.filter((role) => targets.includes(role));
+    if (whole.length === 0) return undefined;
+    // A message or a reason may mention any place.
+    const said = meanings
+      .flatMap(({ arguments: args }) => Object.values(args))
+      .filter((value): value is string => typeof value === "string" && value.includes(" "))
+      .reduce((rest, text) => rest.replace(text, ""), sentence);
+    const several = whole.filter((role) => !standIns.isUnique(role));
+    return (
+      pickedFrom(said, several) ??
+      otherPlaceIn(said, whole, roles, (word) => standIns.hasTreeName(word))
     );
   }
 

@@ -246,7 +246,7 @@ export function topicOf(sentence: string): string | undefined {
   return [...shares].find(([, share]) => share >= NAMED)?.[0];
 }
 
-const JOINING = /^(?:and|,|&|plus|also|then|well)$/;
+const LOCATING = /^(?:in|of|at|on|from|within|inside)$/;
 
 /** Splits a change that names several places into one command per place; empty if the sentence is not such a change. */
 export function understandEach(
@@ -260,12 +260,12 @@ export function understandEach(
   if (places.length < 2) return [];
   const isJoint = ({ word, from }: Token): boolean =>
     /^(?:and|,)$/.test(word) && from >= places[0].from && from <= places[places.length - 1].from;
-  // Without a joining word, one place narrows the other: "the sensors in site-2", "site-2's hub".
-  const isList = places.slice(1).every((place, at) => {
+  // In "the agents of cluster 1 in sector 2", one place narrows the other.
+  const isNarrowed = places.slice(1).some((place, at) => {
     const between = tokens.slice(tokens.indexOf(places[at]) + 1, tokens.indexOf(place));
-    return between.some(({ word }) => JOINING.test(word));
+    return !between.some(isJoint) && between.some(({ word }) => LOCATING.test(word));
   });
-  if (!isList) return [];
+  if (isNarrowed) return [];
   const each = places.map((place) => {
     const others = tokens.filter(
       (token) => token === place || !(places.includes(token) || isJoint(token)),

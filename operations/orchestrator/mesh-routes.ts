@@ -170,12 +170,22 @@ export class MeshRoutes implements Routes {
   adopt(routes: readonly AvoidedRoute[]): void {
     for (const route of routes) {
       const { target, capability } = route;
-      if (!isLasting(route)) continue;
+      if (!this.isLasting(route)) continue;
       if (capability !== undefined && this.#capabilities.bitOf(capability) < 0) continue;
       if (!target.includes(":") && this.#table.isLostName(target)) continue;
       // A name is not checked: its kind may not be loaded yet, or be known only to another node.
       if (!target.includes(":") || this.names !== undefined) this.#add(route);
     }
+  }
+
+  /**
+   * Whether a route is stored, and applies after a restart. The conflict log restores the holds of conflicts, and after a
+   * restart a child's address may be that of another child.
+   */
+  isLasting({ target, conflictId }: AvoidedRoute): boolean {
+    // The agents of a role called "spawned" have addresses like the children of another node.
+    const isChild = parseChildAddress(target) !== undefined && !this.#table.isFixedAgent(target);
+    return conflictId === undefined && !isChild;
   }
 
   /** Applies the route that another node has added for a child of this one. */
@@ -195,14 +205,6 @@ export class MeshRoutes implements Routes {
 
 function isOwnChild(target: string): boolean {
   return parseChildAddress(target)?.address === target;
-}
-
-/**
- * Whether a route is stored, and applies after a restart. The conflict log restores the holds of conflicts, and after a
- * restart a child's address may be that of another child.
- */
-export function isLasting({ target, conflictId }: AvoidedRoute): boolean {
-  return conflictId === undefined && parseChildAddress(target) === undefined;
 }
 
 /** What tells routes apart. */

@@ -5,7 +5,7 @@ import {
 } from "../../base/coordination/registry/place-departures.ts";
 import { indexOfAddress } from "../../base/coordination/topology/address.ts";
 import { logFailure } from "../../base/platform/log-failure.ts";
-import { isLasting, type MeshRoutes, routeKeyOf } from "./mesh-routes.ts";
+import { type MeshRoutes, routeKeyOf } from "./mesh-routes.ts";
 import type { OperationJournal, Unfinished } from "./operation-journal.ts";
 import { recordOfRoutes } from "./operation-record.ts";
 
@@ -66,7 +66,7 @@ export class StoredRoutes {
     const { routes, journal, log, nextNumber } = this.#ports;
     this.#isStale = false;
     const allowed = new Map(this.#stored);
-    for (const route of routes.places().filter(isLasting)) {
+    for (const route of routes.places().filter((place) => routes.isLasting(place))) {
       const key = routeKeyOf(route);
       const known = allowed.get(key);
       allowed.delete(key);

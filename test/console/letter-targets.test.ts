@@ -30,4 +30,5 @@ test("the letter of an ended child does not pass to the ancestor of its row's ne
   mesh.tell(ref, {});
   await until("its letter", () => mesh.deadLetters.list().length === 1);
   expect(mesh.deadLetters.list({ target: "site-2" })).toEqual([]);
+  expect(mesh.deadLetters.list({ target: "all" })).toMatchObject([{ target: "spawned-1" }]);
 });

@@ -350,6 +350,13 @@ test("a sentence that picks some agents of a role is not offered for all of them
     "restart those sensors",
     "reboot that sensor",
     "reboot a sensor",
+    "please restart my sensor",
+    "please restart any sensor",
+    "pause the sensors there",
+    "in depot-2, pause the sensors",
+    "check depot-2 and restart the sensors",
+    "go to depot-2 and restart the hubs",
+    "please restart the sensors, depot-2",
     "pause the hub",
     "reboot depot 1 and 2",
     "reboot sensor a, SN0043",
@@ -357,9 +364,19 @@ test("a sentence that picks some agents of a role is not offered for all of them
     expect.soft(await typed(line), line).not.toContain("Shall I");
   for (const line of ["reboot the probe", "reboot the hubs", "reboot depot-1 and depot-2"])
     expect.soft(await typed(line), line).toContain("Shall I");
+  for (const list of ["depot-1 depot-2", "depot-1; depot-2", "depot-1 + depot-2"])
+    expect
+      .soft((await typed(`please restart ${list}`)).match(/^ {2}restart \S+$/gm), list)
+      .toEqual(["  restart depot-1", "  restart depot-2"]);
+  expect(await typed("show the top5 slowest agents")).toContain("running: ");
   for (const line of ["show the logs of SN0042", "is SN0042 down?", "the ten warmest sensors"])
     expect.soft(await typed(line), line).not.toContain("running: ");
   expect(await typed("inspect sensor-a", "reboot it")).toContain("Shall I");
-  for (const line of ["inspect SN0100", "is SN0100 down?", "why is sensor-SN0100 down?"])
+  for (const line of [
+    "inspect SN0100",
+    "status depot-99",
+    "is SN0100 down?",
+    "why is sensor-SN0100 down?",
+  ])
     expect.soft(await typed("inspect sensor-a", line, "reboot it"), line).not.toContain("Shall I");
 });
