@@ -213,7 +213,7 @@ export class Dialogue {
     const lost = this.#interpreter.lostLimit(sentence, meanings);
     return (
       lost &&
-      `I cannot tell which agents you mean by ${JSON.stringify(lost)}, so nothing ran. List them with \`agents\` or \`find ROLE FIELD=VALUE\`, and use their full names.`
+      `I cannot tell which agents you mean by ${JSON.stringify(lost)}, so nothing ran. List them with \`agents\` or \`find ROLE FIELD=VALUE\`, and use their full names. For a whole role, type the command, as in \`restart ROLE\`.`
     );
   }
 

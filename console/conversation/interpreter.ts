@@ -22,6 +22,7 @@ import {
   otherPlaceIn,
   pickedFrom,
 } from "./ignored-words.ts";
+import { hasContent, roleNamed, type Word, wordsIn } from "./plain-words.ts";
 import { namesAgent, Referents } from "./referents.ts";
 
 /** The commands and names that sentences may use. */
@@ -139,7 +140,10 @@ export class Interpreter {
     );
   }
 
-  /** Words by which a sentence means less than the whole roles among the `targets` of its changes. */
+  /**
+   * Words by which a sentence may mean less than the whole roles among the `targets` of its changes. A role spans the mesh, and
+   * anything else in the sentence or the conversation may be a place, so only a plain request counts.
+   */
   #limitOfRoles(
     sentence: string,
     meanings: readonly Understanding[],
@@ -154,7 +158,18 @@ export class Interpreter {
       .filter((value): value is string => typeof value === "string" && value.includes(" "))
       .reduce((rest, text) => rest.replace(text, ""), sentence);
     const several = whole.filter((role) => !standIns.isUnique(role));
+    const isRole = (word: Word): boolean => roleNamed(word, whole) !== undefined;
+    const remark = clausesOf(said).find((clause) => {
+      const words = wordsIn(clause);
+      return words.some(hasContent) && !words.some(isRole);
+    });
+    // After a look at one place, "the sensors" may be those of that place.
+    const { place, agents } = this.referents;
+    const isNarrowed = agents.length > 0 || (place !== undefined && !whole.includes(place));
+    const noun = wordsIn(said).find((word) => roleNamed(word, several) !== undefined);
     return (
+      remark ??
+      (isNarrowed && !WHOLE_MESH.test(said) ? noun?.text : undefined) ??
       pickedFrom(said, several) ??
       otherPlaceIn(said, whole, roles, (word) => standIns.hasTreeName(word))
     );

@@ -353,6 +353,9 @@ test("a sentence that picks some agents of a role is not offered for all of them
     "please restart my sensor",
     "please restart any sensor",
     "pause the sensors there",
+    "in lima, pause all the sensors",
+    "lima is acting up, restart the sensors",
+    "bounce the hubs, lima only",
     "in depot-2, pause the sensors",
     "check depot-2 and restart the sensors",
     "go to depot-2 and restart the hubs",
@@ -368,6 +371,10 @@ test("a sentence that picks some agents of a role is not offered for all of them
     expect
       .soft((await typed(`please restart ${list}`)).match(/^ {2}restart \S+$/gm), list)
       .toEqual(["  restart depot-1", "  restart depot-2"]);
+  for (const before of ["find sensor status=ok", "status depot-2"]) {
+    expect.soft(await typed(before, "reboot the sensors"), before).not.toContain("Shall I");
+    expect.soft(await typed(before, "reboot all the sensors"), before).toContain("Shall I");
+  }
   expect(await typed("show the top5 slowest agents")).toContain("running: ");
   for (const line of ["show the logs of SN0042", "is SN0042 down?", "the ten warmest sensors"])
     expect.soft(await typed(line), line).not.toContain("running: ");
