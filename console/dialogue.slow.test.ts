@@ -50,6 +50,16 @@ describe("a request that changes the mesh", () => {
     });
   }
 
+  for (const sentence of [
+    "let the best available agent compress the archive",
+    'ask 20 of them "cache warm?"',
+    "remove 5 agents, we don't need them any more",
+  ]) {
+    test(`needs no names for agents that it chooses or counts: ${sentence}`, async () => {
+      assert.notMatch((await said(sentence, "no")).out, /cannot tell which|not understood/);
+    });
+  }
+
   test("needs confirmation even if it only writes to disk", async () => {
     const filled: unknown[] = [];
     const fill = async (_face: unknown, { dryRun }: { dryRun?: boolean }): Promise<unknown> => {

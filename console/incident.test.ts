@@ -221,10 +221,12 @@ test("a dry run of a yes shows the affected agents", async () => {
   assert.isEmpty(calls);
 });
 
-host.refuses([
-  [["incident"], /<target> is missing/],
-  [["incident", "sector-2/cluster-1"], /expected a sector such as sector-12/],
-]);
+host.refuses([[["incident"], /<target> is missing/]]);
+test("a cluster is refused in a mesh without a tree", async () => {
+  const { code, out, talk, calls } = await host.say("incident", "sector-2/cluster-1");
+  assert.deepEqual([code, out, calls], [2, "", []]);
+  assert.match(talk, /expected a sector such as sector-12/);
+});
 test("an unknown sector is reported", async () => {
   const { code, talk } = await host.say("incident", "sector-9");
   assert.equal(code, 1);

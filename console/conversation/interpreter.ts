@@ -36,8 +36,10 @@ export interface Vocabulary {
   readonly tree?: KnownTree | undefined;
 }
 
-/** Changes that affect only the agents that need them. */
-const SELF_LIMITING: readonly (string | null)[] = ["heal", "thaw"];
+/** Commands that reach each agent of their target. The others take a count, choose an agent, or affect only those that need it. */
+const SWEEPING = /^(?:restart|kill|freeze|route|cascade|scatter|broadcast)$/;
+const reachesEachAgent = ({ changes, command, arguments: args }: Understanding): boolean =>
+  changes && (SWEEPING.test(command ?? "") || (command === "keys" && args.action === "revoke"));
 const BETWEEN = /(?:\s*[;,]\s*(?:and\s+)?(?:then\s+)?|\s+and\s+then\s+|\s+and\s+|\s+then\s+)/i;
 const SEVERAL = [
   "they(?='re\\b)",
@@ -128,7 +130,7 @@ export class Interpreter {
       isDeepStrictEqual(this.interpretations(shortened), meanings);
     const key = ignoredKey(sentence, meansTheSame);
     const targets = meanings
-      .filter(({ changes, command }) => changes && !SELF_LIMITING.includes(command))
+      .filter(reachesEachAgent)
       .filter(({ arguments: args }) => args.agents === undefined)
       .map(({ arguments: args }) => targetOf(args));
     if (key !== undefined || targets.every(namesAgent)) return key;

@@ -4,7 +4,7 @@
 const FILLER: ReadonlySet<string> = new Set(
   [
     "a an the my our all any every each both whole entire everything everyone mesh role group",
-    "it they them those these that this there which what who how many",
+    "it its they them those these that this there which what who how many",
     "am is are was were be been has have had do does did can could would will should gone got",
     "i me we us you let lets let's and then of to for from in on at around over about up",
     "please kindly thanks just again too also now right currently still once immediately go ahead",
