@@ -60,6 +60,15 @@ describe("a request that changes the mesh", () => {
     });
   }
 
+  test.each([
+    "in 5 minutes, restart sector 2",
+    "please freeze sector 2, in an hour",
+    "at 18:30, send an act cascade to sector 2",
+    'at 18:30, broadcast "hello"',
+  ])("is not offered for now if it names a time: %s", async (sentence) => {
+    assert.deepEqual((await said(sentence, "yes")).calls, []);
+  });
+
   test("needs confirmation even if it only writes to disk", async () => {
     const filled: unknown[] = [];
     const fill = async (_face: unknown, { dryRun }: { dryRun?: boolean }): Promise<unknown> => {

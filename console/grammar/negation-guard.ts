@@ -118,9 +118,18 @@ const ONCE_MORE = new RegExp(
     "(?: again| once more)?(?: please)?$",
 );
 
+/** A clause that only says when: "in 5 minutes, restart sector 2". It is neither a remark nor a request. */
+const WHEN = /(?:^|[,;:] )(?:(?:but|only) )?(?:at|in|after) (?:about )?[DH](?:$| [,;:])/;
+
 const outlineOf = (tokens: readonly Token[]): string => textOf(tokens).replace(/ [.!]$/, "");
 
-/** Whether a sentence makes an exception, names more targets than the command takes, or requests nothing. */
+/** Whether a sentence says nothing but a time. */
+export function isOnlyTime(tokens: readonly Token[]): boolean {
+  const outline = outlineOf(tokens);
+  return WHEN.exec(outline)?.[0] === outline;
+}
+
+/** Whether a sentence makes an exception, names more targets or times than the command takes, or requests nothing. */
 export function isNoneOf(tokens: readonly Token[], said: Said, command: string | null): boolean {
   const [whole, order] = [outlineOf(tokens), outlineOf(said.tokens)];
   const ended = ENDED.exec(order)?.[1].replace(/^sync$/, "cascade");
@@ -130,6 +139,7 @@ export function isNoneOf(tokens: readonly Token[], said: Said, command: string |
     IN_A_ROW.test(order) ||
     (WHOLE.test(command ?? "") && PART.test(order)) ||
     isOneOfSeveralNames(said) ||
+    WHEN.test(outlineOf(said.tokens.filter((token) => !said.used.has(token)))) ||
     (ended !== undefined && ended === command) ||
     TOLD.test(whole) ||
     ONCE_MORE.test(whole)

@@ -16,7 +16,7 @@ import { writtenCommand } from "../command/written-command.ts";
 import { UsageError } from "../terminal/exit.ts";
 import type { Guess } from "./classifier.ts";
 import { type Call, COMPARING, callOf } from "./lines.ts";
-import { hintsAtScope, isCancelled, isNoneOf, mayForbid } from "./negation-guard.ts";
+import { hintsAtScope, isCancelled, isNoneOf, isOnlyTime, mayForbid } from "./negation-guard.ts";
 import { Reader } from "./reader.ts";
 import { LONGEST, type Token, tidied } from "./tokens.ts";
 
@@ -73,7 +73,7 @@ export function understand(sentence: string, table: readonly Command[]): Underst
   // A bare command name, even misspelled, is treated as that typed command.
   const alone = tokens.length === 1 && /^\p{L}+$/u.test(said) ? tokens[0].word : "";
   if (commands.some(({ name }) => name === alone)) return typedCommand(alone, commands) ?? LOST;
-  if (tokens.length === 0 || !reader().isFamiliar(tokens)) return LOST;
+  if (tokens.length === 0 || isOnlyTime(tokens) || !reader().isFamiliar(tokens)) return LOST;
   const intents = intentsIn(said, tokens, commands);
   return clearest(intents) ?? { ...LOST, nearest: nearest(suggestible(said, intents), commands) };
 }
@@ -125,7 +125,8 @@ export function withReset(
 /** An option, a method call, or unclosed JSON: a mistyped command gets an error, not a guess. */
 const TYPED = /\s--[a-z]|\bmesh\.\w+\s*\(|[[{][^\]}]*$/;
 
-const LOST: Understanding = {
+/** The interpretation of a sentence that was not understood, without suggestions. */
+export const LOST: Understanding = {
   understood: false,
   command: null,
   arguments: {},
