@@ -22,6 +22,7 @@ import {
   withoutOpening,
 } from "./conversation/interpreter.ts";
 import { LineForms } from "./conversation/line-forms.ts";
+import { lostLimit, unclearAgents } from "./conversation/lost-limit.ts";
 import { MAX_NAMED } from "./conversation/referents.ts";
 import { stateQuestionIn } from "./conversation/state-questions.ts";
 import { LanguageModelError } from "./grammar/language-model.ts";
@@ -210,11 +211,8 @@ export class Dialogue {
   #refusalOf(sentence: string, meanings: readonly Understanding[]): string | undefined {
     if (this.#interpreter.missesListed(sentence, meanings))
       return `That list has more than ${MAX_NAMED} agents, so nothing was changed. Name each agent, or their role or cluster.`;
-    const lost = this.#interpreter.lostLimit(sentence, meanings);
-    return (
-      lost &&
-      `I cannot tell which agents you mean by ${JSON.stringify(lost)}, so nothing ran. List them with \`agents\` or \`find ROLE FIELD=VALUE\`, and use their full names. For a whole role, type the command, as in \`restart ROLE\`.`
-    );
+    const lost = lostLimit(this.#interpreter, sentence, meanings);
+    return lost && unclearAgents(lost);
   }
 
   /** Answers a question about the states of a role, or refuses one that `find` cannot take as it is. Undefined for any other sentence. */

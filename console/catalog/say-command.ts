@@ -6,15 +6,15 @@ import type { Size } from "../command/mesh-connection.ts";
 import { text } from "../command/values.ts";
 import { writtenCommand } from "../command/written-command.ts";
 import { ControlClient } from "../control/control-client.ts";
+import { Interpreter } from "../conversation/interpreter.ts";
+import { lostLimit, unclearAgents } from "../conversation/lost-limit.ts";
 import {
   LanguageModelError,
   languageModel,
   MODEL_PARAMETERS,
   proposedBy,
 } from "../grammar/language-model.ts";
-import { asOvernightOutages } from "../grammar/overnight.ts";
-import { StandIns } from "../grammar/stand-ins.ts";
-import { type Understanding, understand } from "../grammar/understand.ts";
+import { LOST, type Understanding } from "../grammar/understand.ts";
 import { errorMessageOf, NoMeshError } from "../terminal/exit.ts";
 import type { Style } from "../terminal/style.ts";
 
@@ -24,6 +24,8 @@ interface Said {
   readonly proposed: boolean;
   /** The command line; undefined if the sentence was not understood. */
   readonly typed: string | undefined;
+  /** The words that limit the sentence to some agents in a way that the grammar cannot read. */
+  readonly lost?: string;
 }
 
 /** `say "what is happening in sector 7?"`. */
@@ -44,14 +46,16 @@ export const sayCommand: FrontEndCommand = frontEndCommand({
   inRepl: true,
   run: async (frontEnd, { words, data, ...flags }): Promise<Said> => {
     const model = languageModel(frontEnd.env, flags);
-    const { kinds = [], services, tree } = (await meshSizeOf(frontEnd, data)) ?? {};
-    const heard = new StandIns(kinds, services, tree).read(words, (said) =>
-      understand(said, frontEnd.commands),
-    );
+    const { kinds = [], services = [], tree } = (await meshSizeOf(frontEnd, data)) ?? {};
+    const interpreter = new Interpreter({ commands: frontEnd.commands, kinds, services, tree });
+    const heard = interpreter.read(words);
+    const lost = heard.understood
+      ? lostLimit(interpreter, words, interpreter.interpretations(words))
+      : undefined;
+    if (lost !== undefined) return { understanding: LOST, proposed: false, typed: undefined, lost };
     const proposal =
       heard.understood || model === undefined ? undefined : await ask(frontEnd, model, words);
-    const outages = services && asOvernightOutages(heard, words);
-    const understanding = outages ?? proposal ?? heard;
+    const understanding = proposal ?? heard;
     const command = frontEnd.commands.find(({ name }) => name === understanding.command);
     return {
       understanding,
@@ -92,7 +96,8 @@ async function ask(
   }
 }
 
-function renderSaid({ understanding, typed, proposed }: Said, style: Style): string {
+function renderSaid({ understanding, typed, proposed, lost }: Said, style: Style): string {
+  if (lost !== undefined) return unclearAgents(lost);
   if (typed === undefined) return notUnderstood(understanding, style);
   const effect = understanding.changes
     ? style.yellow("changes the mesh")

@@ -14,16 +14,8 @@ import {
   understandEach,
   withReset,
 } from "../grammar/understand.ts";
-import {
-  ignoredDescription,
-  ignoredKey,
-  ignoredName,
-  ignoredPronoun,
-  otherPlaceIn,
-  pickedFrom,
-} from "./ignored-words.ts";
-import { hasContent, roleNamed, type Word, wordsIn } from "./plain-words.ts";
-import { namesAgent, Referents } from "./referents.ts";
+import { ignoredName } from "./ignored-words.ts";
+import { Referents } from "./referents.ts";
 
 /** The commands and names that sentences may use. */
 export interface Vocabulary {
@@ -36,10 +28,6 @@ export interface Vocabulary {
   readonly tree?: KnownTree | undefined;
 }
 
-/** Commands that reach each agent of their target. The others take a count, choose an agent, or affect only those that need it. */
-const SWEEPING = /^(?:restart|kill|freeze|route|cascade|scatter|broadcast)$/;
-const reachesEachAgent = ({ changes, command, arguments: args }: Understanding): boolean =>
-  changes && (SWEEPING.test(command ?? "") || (command === "keys" && args.action === "revoke"));
 const BETWEEN = /(?:\s*[;,]\s*(?:and\s+)?(?:then\s+)?|\s+and\s+then\s+|\s+and\s+|\s+then\s+)/i;
 const SEVERAL = [
   "they(?='re\\b)",
@@ -64,7 +52,8 @@ const THERE = new RegExp(String.raw`\b(?:${PLACE}|it|that|this)\b`, "gi");
 const STATEMENT = /^(?:it|that|this)(?:'s| is)\b[^?]*$/i;
 /** A comma, unlike "and" or "then", may add a scope to the command before it: "freeze, payments only". */
 const AFTERTHOUGHT = /,(?!\s*(?:and|then)\b)/i;
-const WHOLE_MESH = /\b(?:all|every\w*|whole|entire|mesh)\b/i;
+/** Words that ask for all agents. */
+export const WHOLE_MESH: RegExp = /\b(?:all|every\w*|whole|entire|mesh)\b/i;
 const IN_PLACE = new RegExp(String.raw`\b(?:${PLACE}|in it)\b`, "i");
 
 /** The interpreter of one conversation. It runs nothing. */
@@ -121,60 +110,6 @@ export class Interpreter {
       .flatMap(({ arguments: args }) => args.agents ?? targetOf(args));
     const isRemembered = agents.every((agent) => targets.includes(agent));
     return hasMore && isRemembered && !sentence.includes(agents[0]);
-  }
-
-  /** Words that limit a sentence to some agents, but that the grammar has ignored, as "silent" in "restart the silent sensors". */
-  lostLimit(sentence: string, meanings: readonly Understanding[]): string | undefined {
-    if (meanings.length === 0) return undefined;
-    const meansTheSame = (shortened: string): boolean =>
-      isDeepStrictEqual(this.interpretations(shortened), meanings);
-    const key = ignoredKey(sentence, meansTheSame);
-    const targets = meanings
-      .filter(reachesEachAgent)
-      .filter(({ arguments: args }) => args.agents === undefined)
-      .map(({ arguments: args }) => targetOf(args));
-    if (key !== undefined || targets.every(namesAgent)) return key;
-    const isForMesh = targets.includes("all") && !WHOLE_MESH.test(sentence);
-    return (
-      this.#limitOfRoles(sentence, meanings, targets) ??
-      ignoredDescription(sentence, this.roles, meansTheSame) ??
-      (isForMesh ? ignoredPronoun(sentence, meansTheSame) : undefined)
-    );
-  }
-
-  /**
-   * Words by which a sentence may mean less than the whole roles among the `targets` of its changes. A role spans the mesh, and
-   * anything else in the sentence or the conversation may be a place, so only a plain request counts.
-   */
-  #limitOfRoles(
-    sentence: string,
-    meanings: readonly Understanding[],
-    targets: readonly string[],
-  ): string | undefined {
-    const { roles, standIns } = this;
-    const whole = roles.filter((role) => targets.includes(role));
-    if (whole.length === 0) return undefined;
-    // A message or a reason may mention any place.
-    const said = meanings
-      .flatMap(({ arguments: args }) => Object.values(args))
-      .filter((value): value is string => typeof value === "string" && value.includes(" "))
-      .reduce((rest, text) => rest.replace(text, ""), sentence);
-    const several = whole.filter((role) => !standIns.isUnique(role));
-    const isRole = (word: Word): boolean => roleNamed(word, whole) !== undefined;
-    const remark = clausesOf(said).find((clause) => {
-      const words = wordsIn(clause);
-      return words.some(hasContent) && !words.some(isRole);
-    });
-    // After a look at one place, "the sensors" may be those of that place.
-    const { place, agents } = this.referents;
-    const isNarrowed = agents.length > 0 || (place !== undefined && !whole.includes(place));
-    const noun = wordsIn(said).find((word) => roleNamed(word, several) !== undefined);
-    return (
-      remark ??
-      (isNarrowed && !WHOLE_MESH.test(said) ? noun?.text : undefined) ??
-      pickedFrom(said, several) ??
-      otherPlaceIn(said, whole, roles, (word) => standIns.hasTreeName(word))
-    );
   }
 
   /** Whether a clause only repeats the offer: the same commands and the same targets. */

@@ -7,16 +7,20 @@ const FILLER: ReadonlySet<string> = new Set(
     "it its they them those these that this there which what who how many",
     "am is are was were be been has have had do does did can could would will should gone got",
     "i me we us you let lets let's and then of to for from in on at around over about up",
-    "please kindly thanks just again too also now right currently still once immediately go ahead",
+    "please kindly thanks just only again too also now right currently still once immediately go ahead",
   ].flatMap((line) => line.split(" ")),
 );
 
-/** A word, and where it is in its sentence. */
-export interface Word {
-  /** In lower case. */
-  readonly text: string;
+/** A part of a sentence, as offsets in characters. */
+export interface Span {
   readonly from: number;
   readonly to: number;
+}
+
+/** A word, and where it is in its sentence. */
+export interface Word extends Span {
+  /** In lower case. */
+  readonly text: string;
 }
 
 /** The words of a sentence. An address is one word. */

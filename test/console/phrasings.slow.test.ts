@@ -1,5 +1,10 @@
 /** Model-written, model-labelled sentences: understood as labelled, and never misread as a change. */
+import { readFileSync } from "node:fs";
 import { assert, describe, test } from "vitest";
+import { COMMANDS } from "../../console/cli/commands.ts";
+import { Interpreter } from "../../console/conversation/interpreter.ts";
+import { lostLimit } from "../../console/conversation/lost-limit.ts";
+import { phrasesIn } from "../../console/grammar/phrasebook.ts";
 import {
   expected,
   listed,
@@ -38,6 +43,26 @@ const TABLES: readonly Table[] = [
   { name: "that were held out", phrasings: HELD_OUT, idle: HELD_OUT_IDLE, least: 0.95 },
   { name: "from on-call work", phrasings: ON_CALL, idle: ON_CALL_IDLE, least: 0.9 },
 ];
+
+/** The sentences that a new conversation refuses for words other than a pronoun. */
+function refusedAmong(phrasings: readonly (readonly string[])[]): readonly string[] {
+  const interpreter = new Interpreter({ commands: COMMANDS });
+  return phrasings.flatMap(([said]) => {
+    const lost = lostLimit(interpreter, said, interpreter.interpretations(said));
+    return lost === undefined || /^(?:they|them)$/.test(lost) ? [] : [`${lost}: ${said}`];
+  });
+}
+
+test("a remark in the phrasebook's changes is not taken for a scope", () => {
+  const file = new URL("../../console/grammar/phrasebook.txt", import.meta.url);
+  const changes = phrasesIn(readFileSync(file, "utf8")).filter(
+    ([said, typed]) =>
+      /^(?:restart|kill|freeze|route|cascade|scatter|broadcast)\b/.test(typed) &&
+      /\b(?:agents?|ones|every\w+|those)\b/i.test(said),
+  );
+  assert.isAbove(changes.length, 500);
+  assert.deepEqual(refusedAmong(changes), []);
+}, 120_000);
 
 test("no sentence appears twice, within or across tables", () => {
   const said = TABLES.flatMap(({ phrasings, idle }) => [
@@ -78,6 +103,10 @@ for (const { name, phrasings, idle, least } of TABLES) {
         .map(outcomeOf)
         .filter(({ got, isMet }) => got?.changes === true && !isMet);
       assert.isEmpty(misread, `${misread.length} are:${listed(misread)}`);
+    });
+
+    test("are refused for an unclear scope only if a pronoun has nothing to refer to", () => {
+      assert.deepEqual(refusedAmong(phrasings), []);
     });
 
     test(`are understood as intended in at least ${least * 100} % of cases`, () => {

@@ -305,10 +305,23 @@ test("a change in plain words covers no more than the sensors that were meant", 
     "please restart the sensors in depot-2",
     "restart the silent agents in depot-2",
     "restart the agents in depot-2 that are down",
+    "restart everything that is down in depot-2",
+    "restart depot-2, just the silent ones",
+    "the silent sensors are stuck, restart them",
     "please freeze them",
     "send them a sync cascade",
   ])
     expect(await typed(line), line).not.toContain("Shall I");
+  for (const line of [
+    "it is dusk, send a sync cascade to the sensors",
+    "the sun is setting, send a sync cascade to all the sensors",
+    "in 5 seconds, send a sync cascade to the sensors",
+    "SEV1, freeze everything",
+  ])
+    expect(await typed(line), line).toContain("Shall I");
+  expect(await commandLine(dataDir, "say restart the silent sensors")).toMatchObject({
+    stdout: expect.stringContaining('which agents you mean by "silent"'),
+  });
   await mesh.ask("depot-1/sensor-2", { set: { status: "late" } });
   await mesh.ask("depot-2/sensor-1", { set: { status: "late" } });
   expect(
