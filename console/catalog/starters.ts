@@ -128,9 +128,9 @@ export const CHAT: Starter = {
     "starter-react/vite.config.js",
   ],
   dependencies: {
-    "@ai-sdk/anthropic": "^4.0.129",
-    "@ai-sdk/openai": "^4.0.145",
-    ai: "^7.1.27",
+    "@ai-sdk/anthropic": "^4.0.135",
+    "@ai-sdk/openai": "^4.0.149",
+    ai: "^7.1.30",
     ...REACT.dependencies,
     "react-markdown": "^10.1.1",
     "remark-gfm": "^4.0.1",
