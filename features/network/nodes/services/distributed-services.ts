@@ -1,6 +1,4 @@
 import type { MeshServices } from "../../../../base/api/mesh/mesh-services.ts";
-import { withDeadline } from "../../../../base/platform/promises.ts";
-import { uncertainCall } from "../../../named/calls/uncertain-call.ts";
 import type { Gossip } from "../gateway/gossip.ts";
 import { distributedActors, localRoles } from "./actors.ts";
 import { distributedAgentList } from "./agent-lists.ts";
@@ -22,6 +20,7 @@ import { distributedNames } from "./names.ts";
 import { NodeClient } from "./node-client.ts";
 import { DistributedOpenOperations } from "./open-operations.ts";
 import { type OperationTakeovers, operationTakeovers } from "./operation-takeovers.ts";
+import { ownReplays } from "./own-replays.ts";
 import { distributedQuarantine } from "./quarantine.ts";
 import { distributedReloads } from "./reloads.ts";
 import { type DistributedRoutes, distributedRoutes } from "./routes.ts";
@@ -29,11 +28,6 @@ import { distributedScale } from "./scale.ts";
 import { type DistributedTasks, distributedTasks } from "./tasks.ts";
 import { distributedThreats } from "./threats.ts";
 import { distributedTraces } from "./traces.ts";
-
-/** How long a replay waits for the shared store to confirm this node's journal, ms. */
-const CONFIRM_MS = 2000;
-/** How long the caller of a replay waits for its result. The replay itself continues, ms. */
-const REPLAY_MS = 60_000;
 
 /** Dependencies of {@link distributedServices}. */
 export interface DistributedPorts
@@ -63,15 +57,7 @@ export function distributedServices(ports: DistributedPorts): DistributedService
   const nodes = new NodeClient(endpoint.rpc);
   const events = new DistributedEvents(local.events);
   const gossip = openGossip({ ...ports, events, name: () => nodes.name });
-  const replayOwn = async (id: number): Promise<boolean> => {
-    // Until the journal's copy has the letter, a node that takes over may still handle the same message.
-    await endpoint.flushed();
-    const isCopied = await endpoint.confirm(Promise.resolve(true), CONFIRM_MS).catch(() => false);
-    if (!isCopied) return false;
-    const late = (): Error => uncertainCall("the shared store has not confirmed the replay");
-    const replayed = local.deadLetters.replayIf(id, endpoint.beginReplay());
-    return withDeadline(replayed, REPLAY_MS, late, later);
-  };
+  const replayOwn = ownReplays(local.deadLetters, endpoint, later);
   const publishHandover = openHandover(local, nodes, ports);
   connectLetters(endpoint, local.deadLetters);
   const operations = new DistributedOpenOperations({ ...ports, nodes });
