@@ -80,7 +80,7 @@ export function blastRadius(mesh: Mesh, command: string, touched: Touched): Blas
   const { total } = agents;
   const { from, most, recipients = [] } = partsOf(touched);
   const refs = agentsOf(mesh, [from].flat());
-  const withoutRef = [...[from].flat().filter(isRemoteChild), ...recipients];
+  const withoutRef = [...[from].flat().filter((name) => isRemoteChild(mesh, name)), ...recipients];
   const local = refs.slice(0, EXAMPLES).map((ref) => mesh.address(ref));
   const worker = workersOf(workers, nodes).find(({ name }) => name === from);
   // A named agent is affected even if it is not active.
@@ -109,14 +109,14 @@ function metBy(mesh: Mesh, agents: readonly ActorRef[]): OperationsMet {
   return { operations, notes: notesOf(operations) };
 }
 
-function isRemoteChild(name: string): boolean {
-  return parseChildAddress(name)?.node !== undefined;
+function isRemoteChild(mesh: Mesh, name: string): boolean {
+  return parseChildAddress(mesh.topology, name)?.node !== undefined;
 }
 
 /** Resolves names to agents, without duplicates. Another node's child has no ref here. */
 function agentsOf(mesh: Mesh, names: readonly string[]): readonly ActorRef[] {
   const refs = names
-    .filter((name) => !isRemoteChild(name))
+    .filter((name) => !isRemoteChild(mesh, name))
     .flatMap((name) => (WORKER.test(name) ? agentsOn(mesh, name) : mesh.select(name)));
   return [...new Set(refs)];
 }

@@ -309,7 +309,7 @@ export function meshCommand<const P extends Parameters, Data>(
     const target = Array.isArray(args.select) ? args.select : targetOf(args);
     const takesExport = Object.values(spec.parameters).some((each) => each.takesExport);
     const children = takesExport ? await childrenOfExport(mesh, String(target)) : [];
-    const isRemote = parseChildAddress(String(target))?.node !== undefined;
+    const isRemote = parseChildAddress(mesh.topology, String(target))?.node !== undefined;
     if (touches === undefined && children.length === 0 && !isRemote) mesh.select(target);
     const touched = children.length > 0 ? children : touches ? touches(args, mesh) : target;
     const radius = blastRadius(mesh, spec.name, touched);

@@ -69,7 +69,7 @@ function sortOf({ topology, named }: Mesh, name: string): NameSort | undefined {
     named?.kinds.some((kind) => kind.name === word) === true;
   if (name.includes(":")) return isKind(kindOfName(name)) ? "named" : undefined;
   if (isKind(name)) return undefined;
-  const child = parseChildAddress(name);
+  const child = parseChildAddress(topology, name);
   if (child !== undefined) return child.node === undefined ? "child" : "remoteChild";
   if (isTreeSelection(topology, name)) return "role";
   const row = indexOfAddress(topology, name);

@@ -11,7 +11,7 @@ import {
 } from "../../base/coordination/planning/arrival-time.ts";
 import { parseDurationMs } from "../../base/coordination/primitives/duration.ts";
 import { attempt, isRecord, parseJson } from "../../base/coordination/primitives/values.ts";
-import { parseChildAddress } from "../../base/coordination/topology/child-address.ts";
+import { hasChildAddressForm } from "../../base/coordination/topology/child-address.ts";
 import { type ClassShares, classCounts } from "../../base/coordination/topology/class-mix.ts";
 import { IMPEDANCE_CLASSES } from "../../base/coordination/topology/impedance-class.ts";
 import { wallClock } from "../../base/platform/clock.ts";
@@ -310,7 +310,7 @@ export function needsTree(text: string): boolean {
 /** Whether a text has the form of a child's address or path. */
 export function isChildName(text: string): boolean {
   const hasName = text.split("/").length === (text.startsWith("sector-") ? 4 : 3);
-  return parseChildAddress(text) !== undefined || (hasName && AGENT_OR_CHILD.test(text));
+  return hasChildAddressForm(text) || (hasName && AGENT_OR_CHILD.test(text));
 }
 
 /** Like {@link group}, and also reads a name of a tree (`line-7`), a kind (`lamp:*`) or any name of one agent. */

@@ -64,7 +64,9 @@ export function checkReachable(mesh: Mesh, why: Why): Finding {
   const nativeCall = checkNativeCall(mesh, worker, REACHED);
   if (nativeCall !== undefined) return nativeCall;
   // A child has no circuit breaker.
-  const circuit = parseChildAddress(address) ? undefined : mesh.circuits.state(address);
+  const circuit = parseChildAddress(mesh.topology, address)
+    ? undefined
+    : mesh.circuits.state(address);
   const isOpen = circuit !== undefined && circuit.state !== "CLOSED";
   const found = [workerAnswers ? `${worker} answers` : `${worker} does NOT answer`];
   if (blockedBy !== undefined)

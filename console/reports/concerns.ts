@@ -107,7 +107,7 @@ export async function concernsOf(mesh: Mesh, within?: string): Promise<readonly 
   const { agents, children, stalled } = mesh.status();
   const { topology } = mesh;
   const isOfTree =
-    within !== undefined && (isTreeName(topology, within) || !!parseChildAddress(within));
+    within !== undefined && (isTreeName(topology, within) || !!parseChildAddress(topology, within));
   if (mesh.named === undefined && agents.offline === 0 && !isOfTree) return [];
   const isSingledOut = (address: string): boolean =>
     isOfTree ? address === within || isInTreePart(topology, address, within) : NAME.test(address);

@@ -5,6 +5,7 @@ import { defined } from "../../base/coordination/primitives/values.ts";
 import type { CapabilityTable } from "../../base/coordination/registry/capability.ts";
 import type { AvoidedTarget, RouteTable } from "../../base/coordination/routing/routes.ts";
 import { parseChildAddress } from "../../base/coordination/topology/child-address.ts";
+import type { Topology } from "../../base/coordination/topology/topology.ts";
 import type { AvoidedNames } from "./avoided-names.ts";
 
 /** Maximum characters of a route's reason, which is stored with it. */
@@ -15,6 +16,7 @@ type AvoidOptions = NonNullable<Parameters<Routes["avoid"]>[1]>;
 /** Dependencies of {@link MeshRoutes}. */
 export interface MeshRoutesParts {
   readonly table: RouteTable;
+  readonly topology: Topology;
   readonly capabilities: CapabilityTable;
   /** Undefined in a mesh without named agents. */
   readonly names: AvoidedNames | undefined;
@@ -31,6 +33,7 @@ export class MeshRoutes implements Routes {
   /** Undefined in a mesh without named agents. */
   readonly names: AvoidedNames | undefined;
   readonly #table: RouteTable;
+  readonly #topology: Topology;
   readonly #capabilities: CapabilityTable;
   readonly #nowMs: () => number;
   readonly #refOfChildAt: MeshRoutesParts["refOfChildAt"];
@@ -39,9 +42,10 @@ export class MeshRoutes implements Routes {
   /** Called when a target was avoided or allowed. */
   readonly listeners: Set<() => void> = new Set();
 
-  constructor({ table, capabilities, names, nowMs, refOfChildAt }: MeshRoutesParts) {
+  constructor({ table, topology, capabilities, names, nowMs, refOfChildAt }: MeshRoutesParts) {
     this.names = names;
     this.#table = table;
+    this.#topology = topology;
     this.#capabilities = capabilities;
     this.#nowMs = nowMs;
     this.#refOfChildAt = refOfChildAt;
@@ -60,7 +64,7 @@ export class MeshRoutes implements Routes {
         `a text of at most ${MAX_REASON_LENGTH} characters`,
       );
     this.#namesFor(target, capability)?.check(target);
-    if (capability !== undefined && parseChildAddress(target) !== undefined)
+    if (capability !== undefined && parseChildAddress(this.#topology, target) !== undefined)
       throw new InvalidOptionError("capability", capability, "none: only a class can have one");
     return { target, sinceMs: this.#nowMs(), ...defined({ capability, reason }) };
   }
@@ -84,7 +88,7 @@ export class MeshRoutes implements Routes {
 
   /** Calls `add` to enter a target in the table, unless the target is a child that has ended. */
   #addPlace(target: string, add: () => void): void {
-    if (!isOwnChild(target)) {
+    if (!this.#isOwnChild(target)) {
       add();
       return;
     }
@@ -113,7 +117,7 @@ export class MeshRoutes implements Routes {
 
   allow(target: string, options: { readonly capability?: string } = {}): boolean {
     this.#forgetEndedChildren();
-    if (isOwnChild(target) && this.#refOfChildAt(target) === undefined) return false;
+    if (this.#isOwnChild(target) && this.#refOfChildAt(target) === undefined) return false;
     const wasAvoided =
       this.#namesFor(target, options.capability)?.remove(target) ??
       this.#table.allow(target, this.#bitOf(options.capability));
@@ -183,9 +187,7 @@ export class MeshRoutes implements Routes {
    * restart a child's address may be that of another child.
    */
   isLasting({ target, conflictId }: AvoidedRoute): boolean {
-    // The agents of a role called "spawned" have addresses like the children of another node.
-    const isChild = parseChildAddress(target) !== undefined && !this.#table.isFixedAgent(target);
-    return conflictId === undefined && !isChild;
+    return conflictId === undefined && parseChildAddress(this.#topology, target) === undefined;
   }
 
   /** Applies the route that another node has added for a child of this one. */
@@ -198,13 +200,13 @@ export class MeshRoutes implements Routes {
     return capability === undefined && String(target).includes(":") ? this.names : undefined;
   }
 
+  #isOwnChild(target: string): boolean {
+    return parseChildAddress(this.#topology, target)?.address === target;
+  }
+
   #bitOf(capability: string | undefined): number | undefined {
     return capability === undefined ? undefined : knownBitOf(this.#capabilities, capability);
   }
-}
-
-function isOwnChild(target: string): boolean {
-  return parseChildAddress(target)?.address === target;
 }
 
 /** What tells routes apart. */

@@ -34,7 +34,7 @@ export async function openTap(
   signal?: AbortSignal,
 ): Promise<AsyncGenerator<TapEntry, void, void>> {
   const name = await names.resolveName(address);
-  const isRemote = parseChildAddress(name)?.node !== undefined;
+  const isRemote = parseChildAddress(parts.thread.view.topology, name)?.node !== undefined;
   const tapped = isRemote ? await remoteChildAt(names, name) : tappedAt(parts.thread, name);
   // Other nodes open taps too.
   const id = `${parts.thread.ports.clock.nowMs()} ${parts.thread.ports.random.next()}`;

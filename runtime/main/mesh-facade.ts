@@ -203,7 +203,7 @@ export abstract class MeshFacade {
     // Named agents are always saved, and the children of other nodes have no rows here.
     if (checkType("address", address, "string").includes(":")) return 0;
     const name = await this.resolveName(address);
-    if (parseChildAddress(name)?.node !== undefined) return undefined;
+    if (parseChildAddress(this.topology, name)?.node !== undefined) return undefined;
     if (this.#mayBeExport(name) && (await this.#childRole(name))) return undefined;
     return this.#mainServices.adminActions.countUnsaved(name);
   }

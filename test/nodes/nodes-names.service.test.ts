@@ -1,4 +1,6 @@
 // Each command takes each name of an agent that runs on another node.
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
 import { commandLine, newDirectory, openMesh } from "../support/embedded.ts";
 import { agentModule, call, until } from "../support/mesh.ts";
@@ -103,6 +105,25 @@ test("the route of another node's child ends with it on all nodes", async () => 
   await a.restart(`${far}/site`);
   await until("its end", () => a.route.list().length === 0);
   expect(b.route.list()).toEqual([]);
+});
+
+test("the agents of a role called spawned are not taken for another node's children", async () => {
+  const agent = join(newDirectory(), "agents.mjs");
+  const depot = JSON.stringify(agentModule("depot"));
+  writeFileSync(agent, `export { site, probe, sensor as spawned } from ${depot};`);
+  const agents = { site: 1, spawned: 2 };
+  const { a, b, far, json } = await twoNodes({ agent, tree: { depot: { clusters: 4, agents } } });
+  const name = `${far}/spawned-1`;
+  expect(await call(a, name, 1)).toBe(1);
+  expect(await json(`inspect ${name}`)).toMatchObject({ address: name, kind: "agent" });
+  expect(await json(`heal ${name}`)).toMatchObject({ target: name, healthy: true });
+  await (await a.tap(name)).return();
+
+  await json(`route avoid ${name}`);
+  await until("the route", () => b.route.list().length === 1);
+  expect(await b.listAgents({ within: name })).toMatchObject([{ agentId: name, isAvoided: true }]);
+  expect(b.route.allow(name)).toBe(true);
+  await until("its end", () => a.route.list().length === 0);
 });
 
 test("a tap follows another node's child until it ends", async () => {

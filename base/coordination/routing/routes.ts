@@ -302,12 +302,6 @@ export class RouteTable {
     return ended.map(([, { entry }]) => entry);
   }
 
-  /** Whether a target is the address of a fixed agent. */
-  isFixedAgent(target: string): boolean {
-    const row = indexOfAddress(this.#topology, target);
-    return row >= 0 && row < this.#topology.agents;
-  }
-
   /** Whether a target is neither a class, an address nor a role, in a tree, which can lose names. */
   isLostName(target: string): boolean {
     if (this.#topology.tree === undefined || indexOfAddress(this.#topology, target) >= 0)

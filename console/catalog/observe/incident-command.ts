@@ -122,7 +122,7 @@ export const incidentCommand: MeshCommand = meshCommand({
 function runbookOf(mesh: Mesh, target: string): typeof walkRunbook {
   const { topology } = mesh;
   if (isNameIn(mesh, target)) return walkAgentRunbook;
-  if (isTreeName(topology, target) || parseChildAddress(target)) return walkTreeRunbook;
+  if (isTreeName(topology, target) || parseChildAddress(topology, target)) return walkTreeRunbook;
   if (SECTOR.test(target)) return walkRunbook;
   if (topology.tree === undefined) throw usageError("incident", noTarget(target));
   throw new UnknownActorError(target, expectedAgent(topology, target));

@@ -33,7 +33,7 @@ const ADDRESS = /^(?:sector|worker|spawned)-\d[\p{L}\p{N}_.@+/-]*$/u;
 /** Also the path of a child. */
 const TREE_NAME = /^[A-Za-z_][\w/-]*(?:\/[\p{L}\p{N}_.@+-]+)?$/u;
 /** The addresses of children in a line. */
-const CHILD = /spawned-\d+(?:\/[\p{L}\p{N}_.@+-]+)?/gu;
+const CHILD = /(?<!\/)spawned-\d+(?:\/[\p{L}\p{N}_.@+-]+)?/gu;
 
 /** `logs [address] [--level L] [--since D] [--grep TEXT] [--limit N]`. */
 export const logsCommand: MeshCommand = meshCommand({

@@ -149,7 +149,7 @@ export const routeCommand: MeshCommand = meshCommand({
 
 /** `mesh.route.avoid` ignores a child that has ended, which the command would report as avoided. */
 async function checkChild(mesh: Mesh, target: string): Promise<void> {
-  if (parseChildAddress(target) === undefined) return;
+  if (parseChildAddress(mesh.topology, target) === undefined) return;
   const rows = await mesh.listAgents({ within: target });
   if (!rows.some(({ agentId }) => `${agentId}/`.startsWith(`${target}/`)))
     throw new UnknownActorError(target, "a child that has not ended");

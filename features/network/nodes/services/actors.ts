@@ -76,7 +76,7 @@ export function distributedActors(
   return {
     ask(target, message, options) {
       options?.signal?.throwIfAborted();
-      const child = remoteChildAt(nodes, target);
+      const child = remoteChildAt(nodes, admin.topology, target);
       if (child === undefined) return actors.ask(target, message, options);
       const { signal: _, ...rest } = options ?? {};
       const timeoutMs = (rest.timeoutMs ?? ASK_MS) + GRACE_MS;
@@ -90,7 +90,7 @@ export function distributedActors(
     },
 
     tell(target, message, options) {
-      const child = remoteChildAt(nodes, target);
+      const child = remoteChildAt(nodes, admin.topology, target);
       if (child === undefined) return actors.tell(target, message, options);
       const receipt = new WaitingReceipt();
       nodes.ask(child.node, "child.tell", [child.address, message, options ?? {}]).then(

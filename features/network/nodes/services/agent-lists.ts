@@ -59,7 +59,7 @@ export function distributedAgentList(
       return rows.map((row) => ofNode(child.node, row));
     }
     // The other nodes would take a child's address for one of their own.
-    if (parseChildAddress(within) !== undefined) return agentRows.list(filter);
+    if (parseChildAddress(endpoint.topology, within) !== undefined) return agentRows.list(filter);
     if (!isListedByHost(filter, agentRows.hasNamed) && filter.children !== true)
       return agentRows.list(filter);
     const wasMoving = isAnyMoving();

@@ -12,6 +12,7 @@ import {
   childAddressOn,
   parseChildAddress,
 } from "../../../../base/coordination/topology/child-address.ts";
+import type { Topology } from "../../../../base/coordination/topology/topology.ts";
 import { realPause } from "../../../../base/platform/scheduler.ts";
 import type { MessageName } from "../../../../mailbox/journal-entry.ts";
 import type { NamedClient } from "../../../named/client.ts";
@@ -42,6 +43,7 @@ export function distributedDeadLetters(
   nodes: NodeClient,
   gossip: Gossip,
   replayOwn: (id: number) => Promise<boolean>,
+  topology: Topology,
 ): DeadLetters {
   // As in gossip, times travel as those of the mesh clock.
   const offsetMs = (): number => gossip.wallOffsetMs;
@@ -78,7 +80,7 @@ export function distributedDeadLetters(
 
   /** A filter as one node has to apply it; undefined if its target is a child of another node. */
   function filterOn(node: string, filter: LetterFilter): LetterFilter | undefined {
-    const child = parseChildAddress(filter.target ?? "");
+    const child = parseChildAddress(topology, filter.target ?? "");
     if (child === undefined) return filter;
     return (child.node ?? nodes.name) === node ? { ...filter, target: child.address } : undefined;
   }
@@ -143,7 +145,7 @@ export function distributedDeadLetters(
     },
     async discard(given) {
       checkDiscardFilter(given);
-      const child = parseChildAddress(given.target ?? "");
+      const child = parseChildAddress(topology, given.target ?? "");
       const { node, ...rest } =
         child === undefined
           ? given

@@ -78,7 +78,13 @@ export function distributedServices(ports: DistributedPorts): DistributedService
         return { ...gossip.status(status), conflictsLastHour, nodes: nodes.member.status() };
       },
     },
-    deadLetters: distributedDeadLetters(local.deadLetters, nodes, gossip, replayOwn),
+    deadLetters: distributedDeadLetters(
+      local.deadLetters,
+      nodes,
+      gossip,
+      replayOwn,
+      endpoint.topology,
+    ),
     conflicts: distributedConflicts(local.conflicts, nodes, local.hasSharedStore()),
     quarantine: distributedQuarantine(local.quarantine, nodes),
     inbox: distributedInbox(local.inbox, nodes, later),
@@ -86,7 +92,7 @@ export function distributedServices(ports: DistributedPorts): DistributedService
     freezer: distributedFreezer({ ...ports, freezer: local.freezer, names: local.names, nodes }),
     circuits: distributedCircuits(local.circuits, nodes, gossip),
     threats: distributedThreats(local.threats, nodes, gossip),
-    route: distributedRoutes(local.route, nodes, log),
+    route: distributedRoutes(local.route, nodes, endpoint.topology, log),
     operations,
     takeovers: operationTakeovers({ ...ports, nodes, ended: operations.ended }),
     traces: distributedTraces(local, nodes, endpoint.gateway.inbound),

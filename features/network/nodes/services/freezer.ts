@@ -343,7 +343,9 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
   async function remotePart(scope: string): Promise<RemoteActor | undefined> {
     await waitUntil(() => isHosted(scope), TIMEOUT_MS, `no node took over ${scope}`);
     const node = nodes.remoteHostOf(scope);
-    return node === undefined ? remoteChildAt(nodes, scope) : { node, address: scope };
+    return node === undefined
+      ? remoteChildAt(nodes, endpoint.topology, scope)
+      : { node, address: scope };
   }
 
   /** Whether some node runs the sector of `scope`, as far as this node knows. True for a scope outside any sector. */

@@ -46,7 +46,9 @@ export function distributedHealer(
   return {
     async heal(given = "auto", { dryRun, onPlan } = {}) {
       const { name, others } = nodes;
-      const [, named, own] = ON_NODE.exec(given) ?? [];
+      // A role may be called `worker` or `spawned`.
+      const isOfTree = isTreeName(topology, given.split("/", 2).join("/"));
+      const [, named, own] = (isOfTree ? null : ON_NODE.exec(given)) ?? [];
       const keepsCase =
         given.includes(":") ||
         isTreeName(topology, given.split("/")[0]) ||

@@ -18,7 +18,8 @@ export function distributedNames({ names, admin }: LocalServices, nodes: NodeCli
   return {
     async resolveName(name) {
       const child = remoteChildNamed(nodes, admin.topology, name);
-      if (child === undefined) return names.resolveName(parseChildAddress(name)?.address ?? name);
+      if (child === undefined)
+        return names.resolveName(parseChildAddress(admin.topology, name)?.address ?? name);
       if (child.address !== name) return name;
       return childAddressOn(child.node, await nodes.ask(child.node, "child.resolve", [name]));
     },

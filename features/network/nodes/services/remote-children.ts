@@ -10,8 +10,12 @@ export interface RemoteActor {
 }
 
 /** Locates a child by an address such as `two/spawned-3`; undefined unless that names another node. */
-export function remoteChildAt(nodes: NodeClient, target: unknown): RemoteActor | undefined {
-  const child = typeof target === "string" ? parseChildAddress(target) : undefined;
+export function remoteChildAt(
+  nodes: NodeClient,
+  topology: Topology,
+  target: unknown,
+): RemoteActor | undefined {
+  const child = typeof target === "string" ? parseChildAddress(topology, target) : undefined;
   if (child?.node === undefined || child.node === nodes.name) return undefined;
   return { node: child.node, address: child.address };
 }
@@ -22,7 +26,7 @@ export function remoteChildNamed(
   topology: Topology,
   name: string,
 ): RemoteActor | undefined {
-  if (homeOfChildPath(topology, name) < 0) return remoteChildAt(nodes, name);
+  if (homeOfChildPath(topology, name) < 0) return remoteChildAt(nodes, topology, name);
   const node = nodes.remoteHostOf(name);
   return node === undefined ? undefined : { node, address: name };
 }

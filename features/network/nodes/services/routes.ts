@@ -6,6 +6,7 @@ import {
   childAddressOn,
   parseChildAddress,
 } from "../../../../base/coordination/topology/child-address.ts";
+import type { Topology } from "../../../../base/coordination/topology/topology.ts";
 import { logFailure } from "../../../../base/platform/log-failure.ts";
 import { SerialTasks } from "../../../../base/platform/promises.ts";
 import { type MeshRoutes, routeKeyOf } from "../../../../operations/orchestrator/mesh-routes.ts";
@@ -32,6 +33,7 @@ export interface DistributedRoutes extends Routes {
 export function distributedRoutes(
   local: MeshRoutes,
   nodes: NodeClient,
+  topology: Topology,
   log: Log,
 ): DistributedRoutes {
   /** By key: the avoided routes in the last applied configuration. */
@@ -56,7 +58,7 @@ export function distributedRoutes(
   function noteEndedChildren(): void {
     const own = [...applied].filter(
       ([key, { target }]) =>
-        parseChildAddress(target)?.node === nodes.name && !unpublished.has(key),
+        parseChildAddress(topology, target)?.node === nodes.name && !unpublished.has(key),
     );
     if (own.length === 0) return;
     const kept = new Set(local.places().map(({ target }) => childAddressOn(nodes.name, target)));
@@ -84,20 +86,20 @@ export function distributedRoutes(
 
   /** The target of a shared route as this node's table has it; undefined for another node's child. */
   function localTarget(target: string): string | undefined {
-    const child = parseChildAddress(target);
+    const child = parseChildAddress(topology, target);
     if (child === undefined) return target;
     return child.node === nodes.name ? child.address : undefined;
   }
 
   /** Children end with their node. */
   function isOfLostChild({ target }: AvoidedRoute): boolean {
-    const child = parseChildAddress(target);
+    const child = parseChildAddress(topology, target);
     return child !== undefined && ![nodes.name, ...nodes.others].includes(child.node ?? "");
   }
 
   function remoteChildRoutes(): AvoidedRoute[] {
     return [...new Map([...applied, ...unpublished]).values()].flatMap((route) =>
-      route && remoteChildAt(nodes, route.target) && !isOfLostChild(route) ? route : [],
+      route && remoteChildAt(nodes, topology, route.target) && !isOfLostChild(route) ? route : [],
     );
   }
 
@@ -110,13 +112,13 @@ export function distributedRoutes(
         const target = localTarget(route.target);
         if (target === undefined) continue;
         if (!applied.has(key)) local.allow(target, route);
-        else if (parseChildAddress(target) === undefined) local.adopt([route]);
+        else if (parseChildAddress(topology, target) === undefined) local.adopt([route]);
         else if (!isStarting) local.adoptForChild({ ...route, target });
       }
     },
 
     avoid(target: string, options: Options = {}): void {
-      const child = remoteChildAt(nodes, target);
+      const child = remoteChildAt(nodes, topology, target);
       if (child === undefined) {
         local.avoid(target, options);
         onLocalChange({ target, ...options });
@@ -129,7 +131,7 @@ export function distributedRoutes(
     },
 
     allow(target: string, options: Options = {}): boolean {
-      if (remoteChildAt(nodes, target) === undefined) {
+      if (remoteChildAt(nodes, topology, target) === undefined) {
         const allowed = local.allow(target, options);
         if (allowed) onLocalChange({ target, ...options });
         return allowed;

@@ -50,7 +50,7 @@ export function distributedTraces(
   ): Promise<{ readonly node: string; readonly trace: TracePart }> {
     const { name, others } = nodes;
     // No other node may answer for a child, because the same address is another child there.
-    const child = parseChildAddress(target);
+    const child = parseChildAddress(services.admin.topology, target);
     if (child !== undefined) {
       const node = child.node ?? name;
       return { node, trace: await partAt(node, child.address) };
