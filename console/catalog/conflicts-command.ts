@@ -20,7 +20,7 @@ import { defined } from "../../base/coordination/primitives/values.ts";
 import { expectedAgent, isTreeSelection } from "../../base/coordination/topology/address.ts";
 import { type Arguments, briefly, type MeshCommand, meshCommand } from "../command/command.ts";
 import { messageOf } from "../command/message.ts";
-import { NO_EXPORT, ON_OWN_NODE } from "../command/name-sorts.ts";
+import { NO_EXPORT } from "../command/name-sorts.ts";
 import {
   addressOption,
   choiceArgument,
@@ -67,7 +67,7 @@ type Readable = Pick<ConflictLog, "list" | "total" | "get" | "verify">;
 const PARAMETERS = {
   action: choiceArgument(ACTIONS, "list (default), show or resolve with an id, or verify"),
   id: textArgument("the id of a conflict", "id of a conflict"),
-  agent: addressOption("an address", "filter by agent", { ...ON_OWN_NODE, ...NO_EXPORT }),
+  agent: addressOption("an address", "filter by agent", NO_EXPORT),
   type: choiceOption("type", CONFLICT_TYPES, `filter by type: ${CONFLICT_TYPES.join(", ")}`),
   priority: option("0-4", wholeNumber(0, 4), "filter by priority: 0 (background) to 4 (critical)"),
   state: choiceOption("state", CONFLICT_STATES, `filter by state: ${CONFLICT_STATES.join(", ")}`),
@@ -215,7 +215,7 @@ function renderOutcome(outcome: Outcome, style: Style): string {
       TYPE: ({ record }) => escapeControls(record.type),
       PRIORITY: { right: ({ record }) => String(record.priority) },
       STATE: ({ state }) => state,
-      AGENT: ({ record }) => record.agent,
+      AGENT: agentOf,
       STRATEGY: ({ record }) => record.strategy.method,
       OUTCOME: ({ resolution }) => escapeControls(resolution?.outcome ?? "–"),
     });
@@ -228,6 +228,12 @@ function renderOutcome(outcome: Outcome, style: Style): string {
   if ("conflict" in outcome) return renderConflict(outcome.conflict, style);
   if ("resolution" in outcome) return renderResolution(outcome.resolution, style);
   return renderVerification(outcome.verification, style);
+}
+
+/** Each node numbers its own children. In a shared log, `elsewhere` is `store.node`, which an address cannot have. */
+function agentOf({ record: { agent }, elsewhere }: RecordedConflict): string {
+  const isRemoteChild = elsewhere !== undefined && /^spawned-\d/.test(agent);
+  return isRemoteChild ? `${agent} on ${escapeControls(elsewhere)}` : agent;
 }
 
 function renderVerification(found: Verification, style: Style): string {
@@ -249,7 +255,7 @@ function renderVerification(found: Verification, style: Style): string {
 
 function renderConflict(conflict: ConflictHistory, style: Style): string {
   const { record, state, resolutions, quarantine } = conflict;
-  const lines = [facts(pairsOf(record, state), style)];
+  const lines = [facts(pairsOf(record, state, agentOf(conflict)), style)];
   for (const resolution of resolutions) lines.push("", renderResolution(resolution, style));
   for (const { atMs, state: now, by, outcome } of quarantine)
     lines.push(
@@ -259,7 +265,7 @@ function renderConflict(conflict: ConflictHistory, style: Style): string {
   return lines.join("\n");
 }
 
-function pairsOf(record: ConflictRecord, state: string): Fact[] {
+function pairsOf(record: ConflictRecord, state: string, agent: string): Fact[] {
   const { priority, dueMs, source, operationId, missing, contextHash } = record;
   const shown = (value: unknown): string => (value === undefined ? "–" : wholeValue(value));
   return [
@@ -269,7 +275,7 @@ function pairsOf(record: ConflictRecord, state: string): Fact[] {
     ["priority", String(priority)],
     ["at", new Date(record.atMs).toISOString()],
     ["due", dueMs === undefined ? "no deadline" : new Date(dueMs).toISOString()],
-    ["agent", record.agent],
+    ["agent", agent],
     ["message", `${escapeControls(record.messageId)} (${record.via})`],
     ["from", source ?? "outside"],
     ["caused by", escapeControls(record.causationId)],

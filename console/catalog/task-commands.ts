@@ -51,7 +51,6 @@ export const delegateCommand: MeshCommand = meshCommand({
       help: "best_available (default), a kind such as service:*, an impedance class, a capability or an address",
       value: "target",
       complete: "address",
-      refuses: { remoteChild: "it gets tasks only from its own node; delegate there, or use ask" },
     },
     requires: option(
       "a,b",

@@ -66,7 +66,7 @@ export async function withResolvedNames<Data>(
 async function refuseExport(mesh: Mesh, command: string, word: string): Promise<void> {
   const children = await childrenOfExport(mesh, word);
   if (children.length === 0) return;
-  const problem = `${word} is an export that children run, which only find, agents, heal, restart, freeze and thaw take`;
+  const problem = `${word} is an export that children run, which only find, agents, top, heal, restart, freeze and thaw take`;
   throw usageError(command, `${problem}; name one of ${listed(children)}`);
 }
 

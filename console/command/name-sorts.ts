@@ -4,10 +4,10 @@ import { kindOfName } from "../../base/api/named/name.ts";
 import { indexOfAddress, isTreeSelection } from "../../base/coordination/topology/address.ts";
 import { parseChildAddress } from "../../base/coordination/topology/child-address.ts";
 
-/** A `remoteChild` is a child on another node. A `role` may also be a group of several clusters. */
-export type NameSort = "fixed" | "child" | "remoteChild" | "named" | "role";
+/** A `role` may also be a group of several clusters. */
+export type NameSort = "fixed" | "child" | "named" | "role";
 
-/** For each sort that a parameter does not take: the reason, and what to do instead. `child` also covers `remoteChild`. */
+/** For each sort that a parameter does not take: the reason, and what to do instead. */
 export interface Refusals extends Readonly<Partial<Record<NameSort, string>>> {
   /** Whether to look for an export first, because the command would take it for a name that nothing matches. */
   readonly export?: true;
@@ -16,14 +16,8 @@ export interface Refusals extends Readonly<Partial<Record<NameSort, string>>> {
 const SORTS: Readonly<Record<NameSort, string>> = {
   fixed: "a fixed agent",
   child: "a child",
-  remoteChild: "a child on another node",
   named: "a named agent",
   role: "a role or a group",
-};
-
-/** For a command that reads what only the agent's node has. */
-export const ON_OWN_NODE: Refusals = {
-  remoteChild: "only its own node has this data; run the command there",
 };
 
 /** For a filter, which reports no error for a name that nothing matches. */
@@ -59,7 +53,7 @@ export function onlyNamed(reason: string): Refusals {
 export function refusalOf(mesh: Mesh, refusals: Refusals, name: string): string | undefined {
   const sort = sortOf(mesh, name);
   if (sort === undefined) return undefined;
-  const reason = refusals[sort] ?? (sort === "remoteChild" ? refusals.child : undefined);
+  const reason = refusals[sort];
   return reason && `${name} is ${SORTS[sort]}: ${reason}`;
 }
 
@@ -69,8 +63,7 @@ function sortOf({ topology, named }: Mesh, name: string): NameSort | undefined {
     named?.kinds.some((kind) => kind.name === word) === true;
   if (name.includes(":")) return isKind(kindOfName(name)) ? "named" : undefined;
   if (isKind(name)) return undefined;
-  const child = parseChildAddress(topology, name);
-  if (child !== undefined) return child.node === undefined ? "child" : "remoteChild";
+  if (parseChildAddress(topology, name) !== undefined) return "child";
   if (isTreeSelection(topology, name)) return "role";
   const row = indexOfAddress(topology, name);
   return row >= 0 && row < topology.agents ? "fixed" : undefined;

@@ -1,6 +1,7 @@
 /** One frame of `top`: mesh and worker activity, and the top rows by a column. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import type { AgentFilter } from "../../base/api/mesh/inspection-api.ts";
 import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import type { WorkerStatus } from "../../base/api/mesh/status-api.ts";
 import type { RankedAgent } from "../../base/api/named/named-agents.ts";
@@ -12,7 +13,9 @@ import { shownAddress } from "../terminal/names.ts";
 import { type AgentRow, agentColumns, delayOf } from "../terminal/row.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 import { type Columns, tableOf } from "../terminal/table.ts";
+import { frozenCountsOf } from "./barriers.ts";
 import { ownRestarts, type RestartCounts } from "./restart-counts.ts";
+import { renderSilence, type Silence, silenceOfListing } from "./silent-nodes.ts";
 import { type StatusDocument, statusDocument } from "./status.ts";
 import { GROUP_SORTS, type GroupRow, groupColumns, groupRows } from "./top-groups.ts";
 
@@ -33,15 +36,14 @@ const AGENT_SORTS = [
   "cpu",
 ] as const;
 
+type AgentSort = (typeof AGENT_SORTS)[number];
+
 /** These list named agents, with other columns. */
 const NAMED_SORTS = ["calls", "size"] as const;
 
 /** A column that something can be sorted by. */
 export type TopSort =
-  | (typeof AGENT_SORTS)[number]
-  | "restarts"
-  | (typeof NAMED_SORTS)[number]
-  | (typeof GROUP_SORTS)[number];
+  AgentSort | "restarts" | (typeof NAMED_SORTS)[number] | (typeof GROUP_SORTS)[number];
 
 /** All columns of all lists. */
 export const TOP_SORTS: readonly TopSort[] = [...new Set([...sortsOf("agent"), ...GROUP_SORTS])];
@@ -61,7 +63,7 @@ export interface TopArguments {
 }
 
 /** The data of one frame. */
-export interface TopFrame {
+export interface TopFrame extends Silence {
   readonly status: StatusDocument;
   readonly per: TopList;
   readonly sort: TopSort;
@@ -74,7 +76,7 @@ export interface TopFrame {
 }
 
 /** The worst agent first, whatever the column. */
-const RANK: Readonly<Record<(typeof AGENT_SORTS)[number], (row: AgentRow) => number>> = {
+const RANK: Readonly<Record<AgentSort, (row: AgentRow) => number>> = {
   total: delayOf,
   impedance: (row) => row.impedanceScore,
   latency: (row) => row.currentLatencyMs,
@@ -88,10 +90,10 @@ const RANK: Readonly<Record<(typeof AGENT_SORTS)[number], (row: AgentRow) => num
 /** Reads a frame from shared memory. */
 export function topFrame(mesh: Mesh, args: TopArguments): TopFrame {
   const { per = "agent", within, limit = 20 } = args;
-  const status = statusDocument(mesh.status());
+  const status = statusOf(mesh);
   if (per === "agent") {
     const sort = sortIn(AGENT_SORTS, args.sort);
-    const agents = agentRows(mesh, sort, within, limit);
+    const agents = topRows(mesh.agents(filterOf(mesh, sort, within, limit)), sort, limit);
     return { status, per, sort, within, agents, groups: [] };
   }
   const sort = sortIn(GROUP_SORTS, args.sort);
@@ -108,7 +110,7 @@ export function namedFrame(
   if (by === undefined || per !== "agent") return undefined;
   const ranking = mesh.named?.ranking({ by, kind: within?.replace(/:\*$/, ""), limit });
   return Promise.resolve(ranking ?? []).then((named) => ({
-    status: statusDocument(mesh.status()),
+    status: statusOf(mesh),
     per,
     sort: by,
     within,
@@ -118,20 +120,33 @@ export function namedFrame(
   }));
 }
 
-/** The frame of the agents that have restarted; undefined for another sort. Only an agent's own node counts them. */
-export function restartsFrame(
+/**
+ * The frame of the agents that have restarted, or of those with a name; undefined for any other. Only an agent's own node has
+ * its restarts and its children, and the name of a named agent.
+ */
+export function listedFrame(
   mesh: Mesh,
-  { per = "agent", sort, within, limit = 20 }: TopArguments,
+  { per = "agent", sort: wanted, within, limit = 20 }: TopArguments,
 ): Promise<TopFrame> | undefined {
-  if (sort !== "restarts" || per !== "agent") return undefined;
-  return mesh.listAgents({ ...defined({ within }), restarts: true, limit }).then((agents) => ({
-    status: statusDocument(mesh.status()),
+  if (per !== "agent" || (wanted !== "restarts" && within === undefined)) return undefined;
+  const sort = wanted === "restarts" ? wanted : sortIn(AGENT_SORTS, wanted);
+  const filter =
+    sort === "restarts"
+      ? { ...defined({ within }), restarts: true, limit }
+      : filterOf(mesh, sort, within, limit);
+  return mesh.listAgents(filter).then((rows) => ({
+    status: statusOf(mesh),
     per,
     sort,
     within,
-    agents,
+    agents: sort === "restarts" ? rows : topRows(rows, sort, limit),
     groups: [],
+    ...silenceOfListing(mesh, rows),
   }));
+}
+
+function statusOf(mesh: Mesh): StatusDocument {
+  return { ...statusDocument(mesh.status()), ...frozenCountsOf(mesh) };
 }
 
 /** Like {@link topFrame}, for one-off callers. Samples twice if needed, because rates require two readings. */
@@ -148,20 +163,22 @@ function sortIn<Sort extends TopSort>(sorts: readonly Sort[], wanted: TopSort | 
   return sorts.find((sort) => sort === wanted) ?? sorts[0];
 }
 
-function agentRows(
+/** The mesh sorts by total delay itself. For other columns, all rows are read on the main thread, which does not block agents. */
+function filterOf(
   mesh: Mesh,
-  sort: (typeof AGENT_SORTS)[number],
+  sort: AgentSort,
   within: string | undefined,
   limit: number,
-): readonly AgentRow[] {
+): AgentFilter {
   const place = { ...defined({ within }), children: true };
-  // The mesh sorts by total delay itself. For other columns, all rows are read and sorted here on the main thread,
-  // which does not block agents.
   return sort === "total"
-    ? mesh.agents({ ...place, slow: true, limit })
-    : [...mesh.agents({ ...place, limit: mesh.topology.rows })]
-        .sort((one, other) => RANK[sort](other) - RANK[sort](one))
-        .slice(0, limit);
+    ? { ...place, slow: true, limit }
+    : { ...place, limit: mesh.topology.rows };
+}
+
+function topRows(rows: readonly AgentRow[], sort: AgentSort, limit: number): readonly AgentRow[] {
+  if (sort === "total") return rows;
+  return rows.toSorted((one, other) => RANK[sort](other) - RANK[sort](one)).slice(0, limit);
 }
 
 /** Renders a frame. */
@@ -175,7 +192,7 @@ export function renderFrame(frame: TopFrame, style: Style): string {
     ]);
     return tableOf(rows, `no ${per} matches`, style, Object.fromEntries(marked));
   };
-  return [
+  const page = [
     ...summaryLines(frame, style),
     "",
     ...workersOf(workerDetails, nodes).map((worker) => workerLine(worker, style)),
@@ -186,6 +203,7 @@ export function renderFrame(frame: TopFrame, style: Style): string {
         ? list(frame.agents, columnsFor(frame.sort, style))
         : list(frame.groups, groupColumns(per, style)),
   ].join("\n");
+  return renderSilence(page, frame, style);
 }
 
 function columnsFor(sort: TopSort, style: Style): Columns<TopFrame["agents"][number]> {
@@ -219,11 +237,13 @@ function namedColumns(sort: TopSort): Columns<RankedAgent> {
 
 function summaryLines({ status, within }: TopFrame, style: Style): string[] {
   const { agents, messages, restarts } = status;
-  const share = formatShare(agents.active, agents.total);
+  const { running = agents.active, frozen } = status.upAgents ?? {};
+  const share = formatShare(running, agents.total);
   const where = within === undefined ? "" : `, showing ${shownAddress(within)}`;
   return [
     `${style.bold("MESH-30K")} ${styleState(status.mode, style)}, up ${formatDuration(status.uptimeMs)}${where}`,
-    `agents ${formatNumber(agents.active)} / ${formatNumber(agents.total)} active (${share}), ` +
+    `agents ${formatNumber(running)} / ${formatNumber(agents.total)} active (${share}), ` +
+      (frozen === undefined ? "" : `${formatNumber(frozen)} frozen, `) +
       `${formatNumber(agents.degraded)} degraded, ${formatNumber(agents.offline)} offline, ` +
       `${formatNumber(agents.quarantined)} quarantined`,
     `impedance mean ${formatNumber(status.meanImpedance)}, p95 ${formatNumber(status.p95Impedance)}; ` +

@@ -43,6 +43,7 @@ export function localServices(
     threats: guards.threats,
     roles: adminActions.roles,
     scale: main.scale,
+    delegate: (task, options) => ingress.delegate(task, options),
     tasks: operations.tasks,
     operations: operations.open,
     deadLetters: main.deadLetterStore,

@@ -412,7 +412,7 @@ export abstract class MeshFacade {
     task: unknown,
     options?: DelegateOptions,
   ): Promise<DelegationResult<Value>> {
-    return this.#mainServices.ingress.delegate<Value>(task, optionsOf("mesh.delegate", options));
+    return this.#services.delegate<Value>(task, optionsOf("mesh.delegate", options));
   }
 
   /** The services compare addresses as text, so each gets the name by which the mesh reports it. */

@@ -1,11 +1,15 @@
 // Sites that spawn probes as children, and sensors. Garbage makes a probe or a sensor throw.
-import { defineAgent, ready, refuse } from "../../dist/index.js";
+import { conflict, defineAgent, ready, refuse } from "../../dist/index.js";
 
 export const sensor = defineAgent({
   init: () => ({ handled: 0 }),
-  receive(state, reading) {
+  receive(state, reading, ctx) {
     if (reading === "garbage") throw new Error("unreadable reading");
     if (reading === "stale") throw refuse("STALE", "the reading is too old");
+    if (reading === "disputed")
+      return conflict({ type: "STATE_DIVERGENCE", expected: 1, received: 2 });
+    if (reading === "slow") return ctx.sleep(600_000).then(() => ready());
+    if (reading?.log) ctx.log.warn(reading.log);
     return ready(++state.handled);
   },
 });

@@ -237,6 +237,35 @@ test("the route of a child does not pass to a child of the next process", async 
   expect(await avoidedChildren(mesh)).toEqual(["depot/site"]);
 });
 
+test("conflicts finds those of a child by its path", async () => {
+  const { mesh, json } = await depots();
+  await mesh.ask(CHILD, "disputed");
+  await expect.poll(() => mesh.conflicts.total()).toBe(1);
+  expect(await json(`conflicts --agent ${CHILD}`)).toMatchObject({ total: 1 });
+});
+
+test("top does not count frozen agents as active", async () => {
+  const { mesh, run } = await depots();
+  await mesh.freeze(MEMBER);
+  expect((await run("top")).text).toMatch(/agents 3 \/ 4 active \(75.*\), 1 frozen, /);
+});
+
+test("the dry run of a discard counts its letters, and keeps them", async () => {
+  const { mesh, run } = await depots();
+  for (const name of [MEMBER, MEMBER, CHILD]) mesh.tell(name, "stale");
+  await until("the letters", () => mesh.deadLetters.list().length === 3);
+  for (const [filter, count] of [
+    ["--all", "3 dead letters"],
+    [`--target ${MEMBER}`, "2 dead letters"],
+    ["--reason expired", "0 dead letters"],
+    [mesh.deadLetters.list()[0].id, "1 dead letter"],
+  ]) {
+    const { text } = await run(`dead-letters discard ${filter} --dry-run`);
+    expect(text).toContain(`\n${count} would be discarded`);
+  }
+  expect(mesh.deadLetters.list()).toHaveLength(3);
+});
+
 test("an operation of a program refuses a child", async () => {
   const { mesh } = await depots();
   const select = await mesh.resolveName(CHILD);

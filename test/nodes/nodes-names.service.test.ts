@@ -48,12 +48,16 @@ test("each command takes each name, or says why not", async () => {
     ["sensor", "role"],
     ["probe", "export"],
     [`${far}/sensor`, "fixed"],
-    [path, "remoteChild"],
-    [remote, "remoteChild"],
+    [path, "child"],
+    [remote, "child"],
     [`a/${local}`, "child"],
     [`meter:${key}`, "named"],
   ] as const)
     await expectEachUse(a.dataDir, name, sort);
+  await a.get("meter", key).read();
+  expect((await json(`top --within meter:${key}`)).agents).toMatchObject([
+    { agentId: `meter:${key}` },
+  ]);
 }, 300_000);
 
 test("a child is not taken for the one with the same number on another node", async () => {
@@ -94,8 +98,81 @@ test("a child is not taken for the one with the same number on another node", as
     agents: { touched: 1 },
     examples: [address],
   });
+  expect(await json(`dead-letters discard --target ${path} --dry-run`)).toMatchObject({
+    notes: ["At least 1 dead letter would be discarded"],
+  });
   expect(await json(`dead-letters discard --target ${path}`)).toMatchObject({ discarded: 1 });
   expect(a.deadLetters.list({ target: own })).toMatchObject([{ node: "a" }]);
+});
+
+test.for(["a conflict log for each node", "one conflict log"])(
+  "conflicts lists those of one child, with %s",
+  async (logs) => {
+    const database = logs.startsWith("one") ? await PostgresServer.start() : undefined;
+    onTestFinished(() => database?.stop());
+    const store = database && { url: database.url(), password: OWNER_PASSWORD };
+    const { a, b, json, path, own } = await twoNodes(store && { store });
+    for (const mesh of [a, b, b]) await mesh.ask(own, "disputed");
+    await expect.poll(() => a.conflicts.total()).toBe(3);
+    const remote = { elsewhere: "b" };
+    expect(await json(`conflicts --agent ${path}`)).toMatchObject({ conflicts: [remote, remote] });
+    expect(await json(`conflicts --agent ${path} --limit 1`)).toMatchObject({ total: 2 });
+    expect(await json(`conflicts --agent ${own}`)).toMatchObject({ total: 1 });
+    const { stdout } = await commandLine(a.dataDir, "conflicts");
+    expect(stdout.match(/spawned-\d+ on /g)).toHaveLength(2);
+  },
+);
+
+test("logs finds the lines of an agent on another node", async () => {
+  const logFile = join(newDirectory(), "log");
+  const { a, b, far, json, path, own } = await twoNodes({ log: "warn", logFile });
+  // More than one answer between nodes can have.
+  const long = Array.from({ length: 200 }, (_, nth) => `${nth} ${"x".repeat(3000)}`);
+  await call(a, own, { log: "here" });
+  await call(b, own, { log: "there" });
+  for (const log of long) await call(b, `${far}/sensor`, { log });
+  const messages = async (name: string) =>
+    (await json(`logs ${name} --limit 1000`)).map(({ message }) => message);
+
+  expect(await json(`logs ${path}`)).toMatchObject([{ thread: "b/worker-1", message: "there" }]);
+  expect(await messages(`b/${own}`)).toEqual(["there"]);
+  expect(await messages(own)).toEqual(["here"]);
+  expect(await messages(`${far}/sensor`)).toEqual(long);
+  expect(await messages(`${far}/site`)).toEqual(["there"]);
+  await b.stop();
+  expect(await messages(`b/${own}`)).toEqual(["node b does not answer, so its lines are missing"]);
+});
+
+test("top lists another node's children", async () => {
+  const { far, json, path, own } = await twoNodes();
+  const row = { agentId: `b/${own}` };
+  expect((await json(`top --within ${path}`)).agents).toMatchObject([row]);
+  const { agents } = await json(`top --within ${far} --sort queue`);
+  expect(agents).toHaveLength(6);
+  expect(agents).toContainEqual(expect.objectContaining(row));
+});
+
+test("delegate and reassign reach another node's child, and no other with its number", async () => {
+  const { a, b, json, path, own } = await twoNodes();
+  const address = `b/${own.split("/")[0]}`;
+  expect(await json(`delegate 1 --to ${path}`)).toMatchObject({
+    agent: address,
+    tried: [address],
+    answer: { value: 1 },
+  });
+  expect(await json(`inspect ${own}`)).toMatchObject({ handled: 0 });
+
+  const abort = new AbortController();
+  const task = a.delegate("slow", { to: address, signal: abort.signal }).catch((error) => error);
+  await expect.poll(() => a.tasks.list()).toMatchObject([{ agent: address }]);
+  expect(await json(`reassign ${own}`)).toEqual({ tasks: [], released: [] });
+  expect((await json(`reassign ${path} --dry-run`)).notes).toEqual([
+    expect.stringContaining("may run twice"),
+  ]);
+  expect(await json(`reassign ${path}`)).toMatchObject({ tasks: [{ from: address }] });
+  abort.abort("enough");
+  expect(await task).toBe("enough");
+  await expect.poll(() => b.tasks.list()).toEqual([]);
 });
 
 test("the route of another node's child ends with it on all nodes", async () => {

@@ -4,7 +4,7 @@ import { expect } from "vitest";
 import { commandLine } from "./embedded.ts";
 
 /** An `export` stands for the children that run it. */
-export type Sort = "fixed" | "child" | "remoteChild" | "named" | "role" | "export";
+export type Sort = "fixed" | "child" | "named" | "role" | "export";
 
 interface Use {
   /** Run in order. `NAME` is the name, and `SAY` a message that the agent takes. */
@@ -15,7 +15,7 @@ interface Use {
   readonly lacks?: RegExp;
 }
 
-const CHILDREN: readonly Sort[] = ["child", "remoteChild", "export"];
+const CHILDREN: readonly Sort[] = ["child", "export"];
 const SEVERAL: readonly Sort[] = ["role", "export"];
 const UNNAMED: readonly Sort[] = ["fixed", "role", ...CHILDREN];
 const UNSIGNED: readonly Sort[] = ["named", "role", ...CHILDREN];
@@ -31,10 +31,10 @@ export const USES: Readonly<Record<string, Use>> = {
   "ask address": use("ask NAME SAY", SEVERAL),
   "status target": use("status NAME", ["export"]),
   "outages name": use("outages NAME", [], /only services|no services/),
-  "top within": use("top --within NAME", ["remoteChild", "export"]),
+  "top within": use("top --within NAME"),
   "agents within": use("agents NAME"),
   "tree address": use("tree NAME", ["export"]),
-  "logs about": use("logs NAME", ["remoteChild", "export"]),
+  "logs about": use("logs NAME", ["export"]),
   "inspect address": use("inspect NAME", SEVERAL),
   "browse agent": use("browse NAME", SEVERAL),
   "why agents": use("why NAME", SEVERAL),
@@ -45,7 +45,7 @@ export const USES: Readonly<Record<string, Use>> = {
   "incident target": use("incident NAME", ["export"]),
   "ask select": use("ask SAY --select NAME", CHILDREN),
   "broadcast select": use("broadcast SAY --select NAME", CHILDREN),
-  "delegate to": use("delegate SAY --to NAME", ["remoteChild", "export"]),
+  "delegate to": use("delegate SAY --to NAME", ["export"]),
   "forecast select": use("forecast SAY --select NAME", CHILDREN),
   "scatter select": use("scatter SAY --select NAME --at now", CHILDREN),
   "cascade select": use("cascade SAY --select NAME --at now", CHILDREN),
@@ -55,7 +55,7 @@ export const USES: Readonly<Record<string, Use>> = {
     ["export"],
   ),
   "circuits target": use("circuits show NAME", ["role", ...CHILDREN]),
-  "reassign agents": use("reassign NAME", ["remoteChild", ...SEVERAL]),
+  "reassign agents": use("reassign NAME", SEVERAL),
   "heal target": use(["heal NAME --dry-run", "heal NAME"]),
   "restart address": use(["restart NAME --dry-run", "restart NAME"]),
   "freeze scope": use(["freeze NAME --dry-run", "freeze NAME"]),
@@ -64,7 +64,7 @@ export const USES: Readonly<Record<string, Use>> = {
   "scale within": use("scale add 1 --within NAME", [], /a tree has the agents that it declares/),
   "export selection": use("export NAME", UNNAMED),
   "destroy selection": use("destroy NAME --dry-run", UNNAMED),
-  "conflicts agent": use("conflicts --agent NAME", ["remoteChild", ...SEVERAL]),
+  "conflicts agent": use("conflicts --agent NAME", SEVERAL),
   "keys scope": use("keys list NAME", UNSIGNED),
   "devices device": use("devices list NAME", UNNAMED),
   "tokens subject": use("tokens grant NAME --capabilities read", UNSIGNED, NO_KEYS),
@@ -82,7 +82,6 @@ export const USES: Readonly<Record<string, Use>> = {
 const REASONS: Readonly<Record<Sort, RegExp>> = {
   fixed: /is a fixed agent: .+; /,
   child: /is a child: .+; /,
-  remoteChild: /is a child on another node: .+; /,
   named: /is a named agent: .+; /,
   role: /is a role or a group: .+; |one agent of the role \w+: /,
   export: /is an export that children run.+; name one of /,

@@ -58,6 +58,7 @@ export interface MeshServices
     | "threats"
     | "roles"
     | "scale"
+    | "delegate"
     | "tasks"
     | "operations"
     | "deadLetters"

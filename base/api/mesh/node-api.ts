@@ -2,6 +2,7 @@ import type { OperatingMode } from "../../coordination/safeguards/operating-mode
 import type { TopologySize } from "../../coordination/topology/topology.ts";
 import type { CircuitStatus } from "../services/circuit-api.ts";
 import type { Frozen } from "../services/freeze-api.ts";
+import type { LogEntry } from "../services/log-api.ts";
 import type { Threat } from "../services/threat-api.ts";
 import type { KeyOrder } from "../services/trust-types.ts";
 import type { BackupRecord } from "./backup-api.ts";
@@ -199,6 +200,8 @@ export interface Nodes {
   status(): NodesStatus;
   /** Name of the node that runs an address's sector; undefined if no node does, or the address has no sector. */
   hostOf(address: string): string | undefined;
+  /** `mesh.logs()` of the node with this name. Rejects with MESH_NODE_SILENT if it is not live or does not answer. */
+  logsOf(node: string): Promise<readonly LogEntry[]>;
   /** Recent changes made from any node's console, in the console's own format, so that `undo` works on every node. */
   readonly changes: readonly unknown[];
   /** Replaces {@link changes}, as JSON, for all nodes. Rejects with MESH_NODES_APART while they are unreachable. */

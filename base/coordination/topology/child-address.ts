@@ -32,3 +32,8 @@ export function parseChildAddress(topology: Topology, text: string): ChildAddres
 export function childAddressOn(node: string, address: string): string {
   return /^spawned-\d/.test(address) ? `${node}/${address}` : address;
 }
+
+/** `spawned-3` for `spawned-3/job-2`, as conflicts and tasks report a child. Any other address stays as it is. */
+export function withoutChildName(address: string): string {
+  return /^spawned-\d+(?=\/)/.exec(address)?.[0] ?? address;
+}

@@ -1,6 +1,10 @@
 /** `dead-letters`: lists, counts, replays and discards undeliverable messages. */
 
-import type { DeadLetter, DeadLetters } from "../../../base/api/mesh/dead-letter-api.ts";
+import type {
+  DeadLetter,
+  DeadLetters,
+  DiscardFilter,
+} from "../../../base/api/mesh/dead-letter-api.ts";
 import { DEAD_LETTER_REASONS } from "../../../base/api/mesh/dead-letter-reasons.ts";
 import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
 import { chooseLetters, type ReplayFilter } from "../../../base/api/mesh/replay-choice.ts";
@@ -103,6 +107,8 @@ export const deadLettersCommand: MeshCommand = meshCommand({
     action === "replay"
       ? { recipients: recipientsOf(mesh, id, defined({ node, reason, target, limit })) }
       : null,
+  warnings: ({ action, id, node, reason, target }, mesh) =>
+    action === "discard" ? [discardNote(mesh, defined({ id, node, reason, target }))] : [],
   find: (mesh, { id, node, target }) =>
     id === undefined ? checkTarget(mesh, target) : checkKnown(mesh.deadLetters, id, node),
   check: ({ action, id, all = false, reason, target, node, limit }, refuse) => {
@@ -176,6 +182,22 @@ function recipientsOf(mesh: Mesh, id: number | undefined, filter: ReplayFilter):
       chosen.flatMap((letter) => (letter.reason === "listener-failed" ? [] : letter.target)),
     ),
   ];
+}
+
+/** How many letters a discard would delete. */
+function discardNote(mesh: Mesh, { id, node, ...filter }: DiscardFilter): string {
+  const holder = id === undefined ? node : holderOf(mesh, node);
+  const matching = mesh.deadLetters
+    .list({ ...filter, limit: Number.MAX_SAFE_INTEGER })
+    .filter((letter) => (id ?? letter.id) === letter.id && (holder ?? letter.node) === letter.node);
+  const ofRuns = matching.filter(({ run }) => run !== undefined).length;
+  // The list lacks the older and the very newest letters of other nodes.
+  const isExact =
+    id !== undefined || mesh.nodes === undefined || node === holderOf(mesh, undefined);
+  return present([
+    `${isExact ? "" : "At least "}${formatCount(matching.length - ofRuns, "dead letter")} would be discarded`,
+    ofRuns > 0 && `${formatNumber(ofRuns)} kept: each is a failed run, which runs cancel ends`,
+  ]).join("; ");
 }
 
 /** The node whose letter an id means. */

@@ -7,11 +7,15 @@ import {
   isInTreePart,
   isTreeName,
 } from "../../../base/coordination/topology/address.ts";
+import {
+  childAddressOn,
+  hasChildAddressForm,
+  parseChildAddress,
+} from "../../../base/coordination/topology/child-address.ts";
 import { namesOfMember } from "../../../base/coordination/topology/live-names.ts";
 import { systemClock } from "../../../base/platform/clock.ts";
 import { RECENT_LINES } from "../../../base/platform/logging/recent-log.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { ON_OWN_NODE } from "../../command/name-sorts.ts";
 import {
   addressArgument,
   choiceOption,
@@ -20,6 +24,7 @@ import {
   textOption,
 } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
+import { logsAbout } from "../../reports/node-logs.ts";
 import { usageError } from "../../terminal/exit.ts";
 import { DAY_MS, formatNumber } from "../../terminal/format.ts";
 import { NAME } from "../../terminal/names.ts";
@@ -41,13 +46,13 @@ export const logsCommand: MeshCommand = meshCommand({
   help: "Show the newest log lines from all threads.",
   details:
     `The mesh keeps its last ${formatNumber(RECENT_LINES)} log lines in memory, at the level of start --log and ` +
-    "above, wherever the log is written. Lines over 4 KiB are truncated. Each node has its own log. Lines can " +
+    "above, wherever the log is written. Lines over 4 KiB are truncated. Each node has its own log. " +
+    "With the name of an agent, the logs of all nodes are searched. Lines can " +
     "contain stack traces and agent data, so this command needs the operate role. `watch logs` follows the log.",
   parameters: {
     about: addressArgument(
       text("an address or a worker such as worker-1").optional(),
       "only lines that name this agent, cluster, group, role, sector or worker, or a living child of its agents",
-      ON_OWN_NODE,
     ),
     level: choiceOption("level", LEVELS, `only this level and above: ${LEVELS.join(", ")}`),
     since: durationOption(1, 366 * DAY_MS, "only lines newer than this, such as 5m"),
@@ -63,7 +68,7 @@ export const logsCommand: MeshCommand = meshCommand({
   leastRole: "operate",
   check: ({ about }, refuse) => {
     if (about === undefined || ADDRESS.test(about) || NAME.test(about)) return;
-    if (TREE_NAME.test(about)) return;
+    if (TREE_NAME.test(about) || hasChildAddressForm(about)) return;
     refuse(noAddress(about), "about");
   },
   run: async (
@@ -72,16 +77,23 @@ export const logsCommand: MeshCommand = meshCommand({
   ): Promise<readonly LogEntry[]> => {
     const fromMs = since === undefined ? 0 : systemClock.dateMs() - since;
     const isAbout = about === undefined ? () => true : await matcherWithChildren(mesh, about);
-    const matches = (entry: LogEntry): boolean => {
+    const matches = (entry: LogEntry, node: string | undefined): boolean => {
       if (entry.timeMs < fromMs || LEVELS.indexOf(entry.level) < LEVELS.indexOf(level))
         return false;
       const line = `${entry.thread} ${entry.message} ${JSON.stringify(entry.fields)}`;
-      return isAbout(line) && line.toLowerCase().includes(grep?.toLowerCase() ?? "");
+      return isAbout(line, node) && line.toLowerCase().includes(grep?.toLowerCase() ?? "");
     };
-    return mesh
-      .logs()
-      .filter(matches)
-      .slice(-(limit ?? DEFAULT_LIMIT));
+    const logs = await logsAbout(mesh, about);
+    const found = logs.flatMap(({ node, entries }) =>
+      entries
+        .filter((entry) => matches(entry, node))
+        .map((entry) =>
+          node === undefined ? entry : { ...entry, thread: `${node}/${entry.thread}` },
+        ),
+    );
+    if (logs.length > 1) found.sort((one, other) => one.timeMs - other.timeMs);
+    const silences = logs.flatMap(({ silence }) => silence ?? []);
+    return [...found.slice(-(limit ?? DEFAULT_LIMIT)), ...silences];
   },
   render: (entries, style) =>
     entries.length === 0
@@ -89,16 +101,23 @@ export const logsCommand: MeshCommand = meshCommand({
       : entries.map((entry) => renderEntry(entry, style)).join("\n"),
 });
 
-/** Returns whether a line mentions `about` or a living child of its agents. */
-async function matcherWithChildren(mesh: Mesh, about: string): Promise<(line: string) => boolean> {
-  const isAbout = matcherOf(mesh, about);
+/** Returns whether a line mentions `about` or a living child of its agents. `node` is undefined for this node's lines. */
+async function matcherWithChildren(
+  mesh: Mesh,
+  about: string,
+): Promise<(line: string, node: string | undefined) => boolean> {
   const { topology } = mesh;
+  const isAbout = matcherOf(mesh, parseChildAddress(topology, about)?.address ?? about);
   const isPlace = isTreeName(topology, about) || agentsInScope(topology, about) !== undefined;
   if (!isPlace || about === "orchestrator" || mesh.status().children === undefined) return isAbout;
   const limit = Number.MAX_SAFE_INTEGER;
   const rows = await mesh.listAgents({ within: about, children: true, limit });
   const children = new Set(rows.flatMap(({ agentId, childOf }) => (childOf ? agentId : [])));
-  return (line) => isAbout(line) || (line.match(CHILD) ?? []).some((word) => children.has(word));
+  return (line, node) =>
+    isAbout(line) ||
+    (line.match(CHILD) ?? []).some((word) =>
+      children.has(node === undefined ? word : childAddressOn(node, word)),
+    );
 }
 
 /** Returns whether a line mentions `about`. A word that is no name of the tree was probably meant as a text to search for. */

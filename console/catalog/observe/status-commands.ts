@@ -25,10 +25,10 @@ import {
 import { renderStatus, type StatusDocument, statusDocument } from "../../reports/status.ts";
 import { showTop } from "../../reports/top.ts";
 import {
+  listedFrame,
   measuredFrame,
   namedFrame,
   renderFrame,
-  restartsFrame,
   sortsOf,
   TOP_LISTS,
   TOP_SORTS,
@@ -140,11 +140,7 @@ export const topCommand: MeshCommand = meshCommand({
     ),
     within: addressOption(
       "an address such as sector-7 or sector-7/cluster-4",
-      "only this sector, cluster or kind (lamp:*)",
-      {
-        remoteChild:
-          "top measures the children of this node only; use agents with its name, or run top there",
-      },
+      "only this agent, sector, cluster, role or kind (lamp:*)",
     ),
     limit: countOption(1, 1_000, "lines to list (default: what fits on the screen)"),
   },
@@ -164,7 +160,7 @@ export const topCommand: MeshCommand = meshCommand({
   },
   run: ({ mesh, watch }, args) =>
     namedFrame(mesh, args) ??
-    restartsFrame(mesh, args) ??
+    listedFrame(mesh, args) ??
     (watch?.isWatch === true ? topFrame(mesh, args) : measuredFrame(mesh, args)),
   render: renderFrame,
   show: showTop,

@@ -2,8 +2,9 @@
 
 import type { Reassignment, ReassignResult } from "../../../base/api/mesh/task-api.ts";
 import { defined } from "../../../base/coordination/primitives/values.ts";
+import { hasChildAddressForm } from "../../../base/coordination/topology/child-address.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { NO_ROLE, ON_OWN_NODE } from "../../command/name-sorts.ts";
+import { NO_ROLE } from "../../command/name-sorts.ts";
 import { addressArgument, durationOption } from "../../command/parameters.ts";
 import { addresses } from "../../command/values.ts";
 import { DAY_MS, formatNumber } from "../../terminal/format.ts";
@@ -26,7 +27,7 @@ export const reassignCommand: MeshCommand = meshCommand({
     agents: addressArgument(
       addresses(MAX_AGENTS),
       "addresses such as sector-7/cluster-4/agent-12 or service:auth, separated by commas",
-      { ...NO_ROLE, ...ON_OWN_NODE },
+      NO_ROLE,
     ),
     timeout: durationOption(1, DAY_MS, "how long to wait for the tasks (default: 60s)"),
   },
@@ -36,7 +37,9 @@ export const reassignCommand: MeshCommand = meshCommand({
   warnings: ({ agents }, mesh) =>
     mesh.tasks
       .list()
-      .filter(({ agent, idempotent }) => agents.includes(agent) && !idempotent)
+      .filter(
+        ({ agent, idempotent }) => agents.some((name) => isNameOf(agent, name)) && !idempotent,
+      )
       .map(
         ({ agent }) =>
           `Warning: ${shownAddress(agent)} already has its task, which is not idempotent, so it may run twice`,
@@ -47,6 +50,11 @@ export const reassignCommand: MeshCommand = meshCommand({
   failed: ({ tasks }) => tasks.some(({ state }) => state !== 1),
   changed: ({ tasks, released }) => released.length > 0 || tasks.some(({ to }) => to !== undefined),
 });
+
+/** A task has the address of a child without the child's name. */
+function isNameOf(agent: string, name: string): boolean {
+  return name === agent || (hasChildAddressForm(agent) && name.startsWith(`${agent}/`));
+}
 
 function renderReassigned({ tasks, released }: ReassignResult, style: Style): string {
   if (tasks.length === 0) return "They have no delegated tasks: nothing to reassign";

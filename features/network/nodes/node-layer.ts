@@ -13,6 +13,7 @@ import { NO_PEERS, type Peers } from "../../../base/api/mesh/peers.ts";
 import type { DeviceHub } from "../../../base/api/named/devices.ts";
 import { systemSeed, wallNowMs } from "../../../base/platform/clock.ts";
 import { logFailure } from "../../../base/platform/log-failure.ts";
+import type { RecentLog } from "../../../base/platform/logging/recent-log.ts";
 import { systemLater } from "../../../base/platform/scheduler.ts";
 import { isolatedIn } from "../../../storage/freeze/isolated-parts.ts";
 import type { MeshJournal } from "../../../storage/journal/journal.ts";
@@ -26,6 +27,7 @@ import { shareLetterDeletion } from "./services/dead-letters.ts";
 import { type DistributedServices, distributedServices } from "./services/distributed-services.ts";
 import { inboxTakeover } from "./services/inbox-takeover.ts";
 import type { LocalServices } from "./services/local-services.ts";
+import { nodeLogs } from "./services/logs.ts";
 import type { NodeClient } from "./services/node-client.ts";
 import { distributedPeers } from "./services/peers.ts";
 import { routesConfig } from "./services/routes.ts";
@@ -65,6 +67,7 @@ export interface NodeLayerPorts
     | ((nodes: NodeClient, endpoint: NodeEndpoint) => NodeLayer["devices"])
     | undefined;
   readonly peers: Peers;
+  readonly recentLog: RecentLog;
   readonly journal: MeshJournal | undefined;
   readonly dataDir: string | undefined;
   /** Stops this node, unless its program listens for "stop" itself. */
@@ -80,6 +83,7 @@ export class NodeLayer implements Nodes {
   readonly services: DistributedServices;
   readonly devices: (DeviceHub & { tick(): void }) | undefined;
   readonly credentials: SharedCredentials;
+  readonly logsOf: Nodes["logsOf"];
   readonly #ports: NodeLayerPorts;
   readonly #nodes: NodeClient;
   #publishKinds: (() => Promise<void>) | undefined;
@@ -93,6 +97,7 @@ export class NodeLayer implements Nodes {
     this.services = distributedServices({ ...ports, origin, later: systemLater });
     this.#nodes = this.services.nodes;
     this.credentials = new SharedCredentials(this.#nodes);
+    this.logsOf = nodeLogs(ports.recentLog, this.#nodes);
     this.#nodes.handle({ hear: (name, message) => this.#listeners.get(name)?.(message) });
     // Delay the stop, so that the answer to the stop request is sent first.
     const stop = (): void => (this.#listeners.get("stop") ?? ports.stop)(undefined);

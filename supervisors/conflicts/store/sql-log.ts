@@ -25,6 +25,7 @@ import type {
 } from "../../../base/coordination/conflicts/conflict-entry.ts";
 import { type ChainHead, extendChain } from "../../../base/coordination/conflicts/log-chain.ts";
 import { readValue } from "../../../base/coordination/conflicts/written-value.ts";
+import { withoutChildName } from "../../../base/coordination/topology/child-address.ts";
 import type { Signer } from "../../../base/trust/crypto/signatures.ts";
 import { signHead } from "../../../base/trust/crypto/signed-head.ts";
 
@@ -113,7 +114,8 @@ export abstract class SqlLog<IsAsync extends boolean> {
     // The rows that the query goes through, newest first.
     const rows = isIndexed ? "u" : "c";
     const conditions = givenOf({
-      "c.agent = ?": filter.agent,
+      // A record has a child's address without its name.
+      "c.agent = ?": filter.agent && withoutChildName(filter.agent),
       [`${rows}.type = ?`]: filter.type,
       "c.priority = ?": filter.priority,
       "c.at_ms >= ?": filter.sinceMs,

@@ -14,7 +14,7 @@ import type { MessagingKind, SharedConfig } from "../../../../base/api/mesh/node
  * The version of the protocol between nodes. A node works only with nodes of its own version, so raise it with every
  * change to their messages, their requests or what they store for each other.
  */
-export const NODE_PROTOCOL = 13;
+export const NODE_PROTOCOL = 14;
 
 /** A node's heartbeat record. `dead` is written by another node, or by the node itself when it leaves. */
 export interface NodeRecord {

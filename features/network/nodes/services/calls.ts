@@ -13,7 +13,12 @@ import type { DeadLetters, DiscardFilter } from "../../../../base/api/mesh/dead-
 import type { AgentListFilter, ListedAgent } from "../../../../base/api/mesh/inspection-api.ts";
 import type { Mesh } from "../../../../base/api/mesh/mesh-api.ts";
 import type { FoundChild } from "../../../../base/api/mesh/mesh-services.ts";
-import type { OperationProgress, ResumeOptions } from "../../../../base/api/mesh/operation-api.ts";
+import type {
+  DelegateOptions,
+  DelegationResult,
+  OperationProgress,
+  ResumeOptions,
+} from "../../../../base/api/mesh/operation-api.ts";
 import type { CircuitFailure } from "../../../../base/api/services/circuit-failure.ts";
 import type { Decision, InboxItem } from "../../../../base/api/services/conflict-api.ts";
 import type {
@@ -31,6 +36,7 @@ import type {
   ShrinkResult,
 } from "../../../../base/api/services/scale-api.ts";
 import type { Hop, RecordedOperation, Trace } from "../../../../base/api/services/trace-api.ts";
+import type { LogPage } from "../../../../base/platform/logging/recent-log.ts";
 import type { Asked } from "../../../../operations/orchestrator/operation-request.ts";
 import type { Posted } from "../../../named/events/notices.ts";
 import type { KnownOperation, OperationEnd } from "../gateway/operation-records.ts";
@@ -101,6 +107,9 @@ export interface Calls {
   "child.browse": Mesh["browse"];
   "child.restart": Mesh["restart"];
   "child.kill": Mesh["kill"];
+  /** Answers when the task has ended. `token` identifies it for an abort. */
+  "child.delegate"(token: string, task: unknown, options: DelegateOptions): DelegationResult;
+  "child.abort-task"(token: string): void;
 
   "circuits.trip": Mesh["circuits"]["trip"];
   "circuits.reset": Mesh["circuits"]["reset"];
@@ -151,6 +160,9 @@ export interface Calls {
   "inbox.close"(itemId: string, decision: Decision): InboxItem;
   "inbox.comment": Mesh["inbox"]["comment"];
   "inbox.endings"(itemIds: readonly string[]): readonly InboxEnding[];
+
+  /** One page of the node's log; see `RecentLog.page`. */
+  "logs.page"(before: number | null): LogPage;
 
   /** Begins a graceful stop of the node. */
   stop(): void;

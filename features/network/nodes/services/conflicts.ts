@@ -1,5 +1,11 @@
-import type { ConflictHistory, Conflicts } from "../../../../base/api/services/conflict-api.ts";
+import type {
+  ConflictFilter,
+  ConflictHistory,
+  Conflicts,
+} from "../../../../base/api/services/conflict-api.ts";
+import type { Topology } from "../../../../base/coordination/topology/topology.ts";
 import type { NodeClient } from "./node-client.ts";
+import { childAt } from "./remote-children.ts";
 
 /** Default list limit. */
 const LISTED = 100;
@@ -12,6 +18,7 @@ const LISTED = 100;
 export function distributedConflicts(
   local: Conflicts,
   nodes: NodeClient,
+  topology: Topology,
   isShared: boolean,
 ): Conflicts {
   nodes.handle({
@@ -32,8 +39,21 @@ export function distributedConflicts(
     return first?.value && { ...first.value, elsewhere: first.node };
   }
 
+  /** For a filter by a child: its node, which alone has recorded its conflicts, and the filter there. */
+  function ofChild(filter: ConflictFilter): { node: string; there: ConflictFilter } | undefined {
+    const child = childAt(nodes, topology, filter.agent);
+    if (child === undefined || (filter.own === true && child.node !== nodes.name)) return undefined;
+    return { node: child.node, there: { ...filter, agent: child.address, own: true } };
+  }
+
   return {
     async list(filter = {}) {
+      const child = ofChild(filter);
+      if (child !== undefined) {
+        const { node, there } = child;
+        const found = await nodes.askOwner(node, "conflicts.list", [there]);
+        return node === nodes.name ? found : found.map((one) => ({ ...one, elsewhere: node }));
+      }
       if (filter.own === true || isShared) return local.list(filter);
       const [own, ...others] = await nodes.askAll("conflicts.list", [filter]);
       return [
@@ -45,6 +65,8 @@ export function distributedConflicts(
     },
 
     async total(filter = {}) {
+      const child = ofChild(filter);
+      if (child !== undefined) return nodes.askOwner(child.node, "conflicts.total", [child.there]);
       if (filter.own === true || isShared) return local.total(filter);
       const totals = await nodes.askAll("conflicts.total", [filter]);
       return totals.reduce((sum, { value }) => sum + value, 0);

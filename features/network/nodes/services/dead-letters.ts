@@ -19,6 +19,7 @@ import type { NamedClient } from "../../../named/client.ts";
 import { type Gossip, sumCounts } from "../gateway/gossip.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { NodeClient } from "./node-client.ts";
+import { childAt } from "./remote-children.ts";
 
 /** Letters in one answer to `letters.match`. */
 const PAGE = 10_000;
@@ -80,9 +81,9 @@ export function distributedDeadLetters(
 
   /** A filter as one node has to apply it; undefined if its target is a child of another node. */
   function filterOn(node: string, filter: LetterFilter): LetterFilter | undefined {
-    const child = parseChildAddress(topology, filter.target ?? "");
+    const child = childAt(nodes, topology, filter.target);
     if (child === undefined) return filter;
-    return (child.node ?? nodes.name) === node ? { ...filter, target: child.address } : undefined;
+    return child.node === node ? { ...filter, target: child.address } : undefined;
   }
 
   /** Gossip is late and has only the newest letters. It stands in for a node that is silent. */

@@ -2,6 +2,7 @@ import type { MeshServices } from "../../../../base/api/mesh/mesh-services.ts";
 import type { Gossip } from "../gateway/gossip.ts";
 import { distributedActors, localRoles } from "./actors.ts";
 import { distributedAgentList } from "./agent-lists.ts";
+import { distributedDelegate } from "./child-tasks.ts";
 import { type DistributedCircuits, distributedCircuits } from "./circuits.ts";
 import { distributedConflicts } from "./conflicts.ts";
 import { connectLetters, distributedDeadLetters } from "./dead-letters.ts";
@@ -85,7 +86,12 @@ export function distributedServices(ports: DistributedPorts): DistributedService
       replayOwn,
       endpoint.topology,
     ),
-    conflicts: distributedConflicts(local.conflicts, nodes, local.hasSharedStore()),
+    conflicts: distributedConflicts(
+      local.conflicts,
+      nodes,
+      endpoint.topology,
+      local.hasSharedStore(),
+    ),
     quarantine: distributedQuarantine(local.quarantine, nodes),
     inbox: distributedInbox(local.inbox, nodes, later),
     scale: distributedScale(local.scale, nodes, endpoint.topology, publishHandover),
@@ -96,7 +102,8 @@ export function distributedServices(ports: DistributedPorts): DistributedService
     operations,
     takeovers: operationTakeovers({ ...ports, nodes, ended: operations.ended }),
     traces: distributedTraces(local, nodes, endpoint.gateway.inbound),
-    tasks: distributedTasks(local.tasks, nodes, endpoint.gateway),
+    delegate: distributedDelegate(local, nodes),
+    tasks: distributedTasks(local.tasks, nodes, endpoint),
     actors: distributedActors(local, nodes, gossip),
     names: distributedNames(local, nodes),
     roles: localRoles(local.roles, nodes),

@@ -60,6 +60,10 @@ export function openGossip({ local, endpoint, events, clock, name, origin }: Gos
 function countsOf(local: Sources, node: string): NodeCounts {
   const status = local.status();
   const { open, finished, paused } = local.tasks.own();
+  const withNodeName = <Task extends { readonly agent: string }>(task: Task): Task => ({
+    ...task,
+    agent: childAddressOn(node, task.agent),
+  });
   const { heartbeats, messages, lost, restarts, workers } = status;
   const { children, lastCascadeMs, threats, events, store } = status;
   const frozen = status.frozen?.map((part) => ({
@@ -74,7 +78,12 @@ function countsOf(local: Sources, node: string): NodeCounts {
     workers,
     circuits: local.circuits.list().slice(0, MAX_CIRCUITS),
     threatList: local.threats.list().slice(0, MAX_THREATS),
-    tasks: { open: open.slice(0, MAX_TASKS), finished, paused, counts: status.tasks },
+    tasks: {
+      open: open.slice(0, MAX_TASKS).map(withNodeName),
+      finished,
+      paused: paused.map(withNodeName),
+      counts: status.tasks,
+    },
     operations: local.operations.list().slice(0, MAX_OPERATIONS).map(withFewTexts),
     conflictsLastHour: local.conflictsLastHour(status).own,
     ...defined({ children, threats, frozen, lastCascadeMs, conflictWriter: store?.node }),

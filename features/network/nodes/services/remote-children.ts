@@ -3,10 +3,20 @@ import { parseChildAddress } from "../../../../base/coordination/topology/child-
 import type { Topology } from "../../../../base/coordination/topology/topology.ts";
 import type { NodeClient } from "./node-client.ts";
 
-/** Another node, and the name by which it knows an agent. */
+/** A node, and the name by which it knows an agent. */
 export interface RemoteActor {
   readonly node: string;
   readonly address: string;
+}
+
+/** Locates a child of any node by its address; undefined for any other target. */
+export function childAt(
+  nodes: NodeClient,
+  topology: Topology,
+  target: unknown,
+): RemoteActor | undefined {
+  const child = typeof target === "string" ? parseChildAddress(topology, target) : undefined;
+  return child && { node: child.node ?? nodes.name, address: child.address };
 }
 
 /** Locates a child by an address such as `two/spawned-3`; undefined unless that names another node. */
@@ -15,9 +25,8 @@ export function remoteChildAt(
   topology: Topology,
   target: unknown,
 ): RemoteActor | undefined {
-  const child = typeof target === "string" ? parseChildAddress(topology, target) : undefined;
-  if (child?.node === undefined || child.node === nodes.name) return undefined;
-  return { node: child.node, address: child.address };
+  const child = childAt(nodes, topology, target);
+  return child?.node === nodes.name ? undefined : child;
 }
 
 /** Like {@link remoteChildAt}, and also takes a child's path, which only its node can resolve. */

@@ -1,7 +1,9 @@
 import type { ReassignResult, Tasks } from "../../../../base/api/mesh/task-api.ts";
+import { childAddressOn } from "../../../../base/coordination/topology/child-address.ts";
 import type { MeshTasks } from "../../../../operations/tasks/mesh-tasks.ts";
-import type { NodeGateway } from "../gateway/node-gateway.ts";
+import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { NodeClient } from "./node-client.ts";
+import { childAt, type RemoteActor } from "./remote-children.ts";
 
 /** Default timeout of reassigned tasks, and the extra time allowed for a node to reply, ms. */
 const TASK_MS = 60_000;
@@ -21,13 +23,27 @@ export interface DistributedTasks extends Tasks {
 export function distributedTasks(
   local: MeshTasks,
   nodes: NodeClient,
-  gateway: NodeGateway,
+  { gateway, topology }: Pick<NodeEndpoint, "gateway" | "topology">,
 ): DistributedTasks {
   nodes.handle({
     "tasks.withdraw": (caller, agent, ids) =>
       local.withdraw(agent, gateway.asksOf(nodes.member?.others.get(caller) ?? "", ids)),
     "tasks.reassign": (agents, options) => local.reassign(agents, options),
   });
+
+  /** Only its own node delegates to a child, and on any other the same address is another child. */
+  async function reassignOfChild(
+    { node, address }: RemoteActor,
+    options: Options,
+    waitMs: number,
+  ): Promise<ReassignResult> {
+    const result = await nodes.askOwner(node, "tasks.reassign", [[address], options], waitMs);
+    if (node === nodes.name) return result;
+    return {
+      tasks: result.tasks.map((task) => ({ ...task, from: childAddressOn(node, task.from) })),
+      released: result.released.map((agent) => childAddressOn(node, agent)),
+    };
+  }
 
   return {
     withdrawRemote(agent: string, asks: readonly number[]): Promise<boolean> | undefined {
@@ -44,10 +60,16 @@ export function distributedTasks(
 
     async reassign(agents: readonly string[], options: Options = {}): Promise<ReassignResult> {
       const waitMs = (options.timeoutMs ?? TASK_MS) + GRACE_MS;
-      const all = await nodes.askAll("tasks.reassign", [agents, options], waitMs);
+      const children = [...new Set(agents)].flatMap((each) => childAt(nodes, topology, each) ?? []);
+      const others = agents.filter((each) => childAt(nodes, topology, each) === undefined);
+      const [answers, ...ofChildren] = await Promise.all([
+        others.length > 0 ? nodes.askAll("tasks.reassign", [others, options], waitMs) : [],
+        ...children.map((child) => reassignOfChild(child, options, waitMs)),
+      ]);
+      const all = [...answers.map(({ value }) => value), ...ofChildren];
       return {
-        tasks: all.flatMap(({ value }) => value.tasks),
-        released: [...new Set(all.flatMap(({ value }) => value.released))],
+        tasks: all.flatMap(({ tasks }) => tasks),
+        released: [...new Set(all.flatMap(({ released }) => released))],
       };
     },
   };

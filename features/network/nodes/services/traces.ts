@@ -6,11 +6,11 @@ import type {
   Trace,
   Traces,
 } from "../../../../base/api/services/trace-api.ts";
-import { parseChildAddress } from "../../../../base/coordination/topology/child-address.ts";
 import type { InboundMessages } from "../gateway/inbound-messages.ts";
 import type { NodeHistory, TracePart } from "./calls.ts";
 import type { LocalServices } from "./local-services.ts";
 import { answered, type NodeClient } from "./node-client.ts";
+import { childAt } from "./remote-children.ts";
 
 /** Maximum node crossings followed in one trace. */
 const MAX_STEPS = 100;
@@ -50,11 +50,9 @@ export function distributedTraces(
   ): Promise<{ readonly node: string; readonly trace: TracePart }> {
     const { name, others } = nodes;
     // No other node may answer for a child, because the same address is another child there.
-    const child = parseChildAddress(services.admin.topology, target);
-    if (child !== undefined) {
-      const node = child.node ?? name;
-      return { node, trace: await partAt(node, child.address) };
-    }
+    const child = childAt(nodes, services.admin.topology, target);
+    if (child !== undefined)
+      return { node: child.node, trace: await partAt(child.node, child.address) };
     const host = nodes.hostOf(target.includes(":") ? target : target.split("#")[0]) ?? name;
     let failure: unknown;
     for (const node of new Set([host, name, ...others])) {
