@@ -273,6 +273,8 @@ export interface SearchReply {
   readonly example?: readonly string[] | undefined;
   /** The row at which the next slice begins. */
   readonly next?: number;
+  /** Set if nothing was searched, because the worker stops, or a sector arrives there or has left. */
+  readonly isUnsettled?: true;
   /** Set if the role is unknown: those that exist. */
   readonly roles?: readonly string[];
 }

@@ -8,6 +8,7 @@ import type { RoleFindOptions, RoleMatch } from "../../base/api/mesh/role-querie
 import { sectorAddress } from "../../base/coordination/topology/address.ts";
 import type { IndexRange } from "../../base/coordination/topology/placement.ts";
 import { coordinatorOf } from "../../base/coordination/topology/topology.ts";
+import { pauseOn } from "../../base/platform/promises.ts";
 import { checkOptions } from "../../features/client/options.ts";
 import { parseWhere } from "../../features/named/queries/conditions.ts";
 import { checkedField } from "../../features/named/queries/fields.ts";
@@ -20,6 +21,9 @@ const RULES: typeof FIND_RULES = {
   ...SHARED_RULES,
   after: ["a match of the previous page", (value) => typeof Object(value).address === "string"],
 };
+
+/** The pause before a sector that moves is searched again, ms. */
+const RETRY_MS = 20;
 
 /** The roles and fields that a worker has seen in a slice. */
 type Seen = Omit<SearchReply, "matches">;
@@ -44,7 +48,7 @@ export async function* findInRole(
   const list = new MatchList(options);
   const replies = await Promise.all(
     sectorsByWorker(parts).map((sectors) =>
-      search(parts, names, { ...query, sectors }, list, options),
+      search(parts, names, { ...query, sectors, from: 0 }, list, options),
     ),
   );
   checkNames(replies.flat(), kinds, role, fields);
@@ -66,26 +70,24 @@ function sectorsByWorker({ thread: { view } }: InspectionParts): IndexRange[] {
 
 /** Asks one worker for slices, until it has no more, or the list is full and every field was seen. Returns the rest of its replies. */
 async function search(
-  { thread, requests }: InspectionParts,
+  parts: InspectionParts,
   names: AgentNames,
-  query: Omit<SearchRequest, "from">,
+  query: SearchRequest,
   list: MatchList,
-  { timeoutMs = REQUEST_MS, signal }: RoleFindOptions,
+  options: RoleFindOptions,
 ): Promise<Seen[]> {
-  const target = coordinatorOf(thread.view.topology, query.sectors.from);
   const replies: Seen[] = [];
   const unseen = new Set(query.fields);
-  for (let from: number | undefined = 0; from !== undefined;) {
-    signal?.throwIfAborted();
+  for (let from: number | undefined = query.from; from !== undefined;) {
     const conditions = [...query.conditions, ...list.conditions];
-    const reply = (await requests.ask(target, { ...query, conditions, from }, timeoutMs)) as
-      | SearchReply
-      | undefined;
-    if (reply === undefined)
-      throw new MeshError(
-        "MESH_NO_ANSWER",
-        `the worker of ${sectorAddress(query.sectors.from)} did not search its agents within ${timeoutMs} ms; retry when it is back`,
+    const reply = await askForSlice(parts, { ...query, conditions, from }, options);
+    if (reply.isUnsettled) {
+      // The sectors may now be on different nodes.
+      const rest = eachSector({ ...query, from }).map((one) =>
+        search(parts, names, one, list, options),
       );
+      return [...replies, ...(await Promise.all(rest)).flat()];
+    }
     const { matches, ...seen } = reply;
     list.add(matches.map((match) => namedHere(names, match)));
     replies.push(seen);
@@ -93,6 +95,37 @@ async function search(
     from = list.isFull && unseen.size === 0 ? undefined : reply.next;
   }
   return replies;
+}
+
+function eachSector(request: SearchRequest): SearchRequest[] {
+  const { from, to } = request.sectors;
+  return Array.from({ length: to - from }, (_, nth) => ({
+    ...request,
+    sectors: { from: from + nth, to: from + nth + 1 },
+  }));
+}
+
+/** Waits for a single sector to settle, within the timeout. Rejects with MESH_NO_ANSWER. */
+async function askForSlice(
+  { thread, requests, later }: InspectionParts,
+  request: SearchRequest,
+  { timeoutMs = REQUEST_MS, signal }: RoleFindOptions,
+): Promise<SearchReply> {
+  const { clock } = thread.ports;
+  const { from, to } = request.sectors;
+  const target = coordinatorOf(thread.view.topology, from);
+  const endMs = clock.nowMs() + timeoutMs;
+  for (let leftMs = timeoutMs; leftMs > 0; leftMs = endMs - clock.nowMs()) {
+    signal?.throwIfAborted();
+    const reply = (await requests.ask(target, request, leftMs)) as SearchReply | undefined;
+    if (reply === undefined) break;
+    if (!reply.isUnsettled || to - from > 1) return reply;
+    await pauseOn(later, RETRY_MS);
+  }
+  throw new MeshError(
+    "MESH_NO_ANSWER",
+    `the worker of ${sectorAddress(from)} did not search its agents within ${timeoutMs} ms; retry when it is back`,
+  );
 }
 
 function namedHere(names: AgentNames, match: RoleMatch): RoleMatch {

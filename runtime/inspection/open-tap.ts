@@ -43,9 +43,13 @@ export async function openTap(
       "MESH_NO_ANSWER",
       `the worker of ${address} does not answer: it is blocked or restarting; why shows the cause`,
     );
-  return entriesOf(parts, tapped, id, signal);
+  const entries = entriesOf(parts, tapped, id, signal);
+  // A generator that has not begun would skip its `finally` when it is closed.
+  await entries.next();
+  return entries;
 }
 
+/** The first entry is a placeholder. */
 async function* entriesOf(
   { requests, later }: InspectionParts,
   tapped: Tapped,
@@ -53,6 +57,7 @@ async function* entriesOf(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<TapEntry, void, void> {
   try {
+    yield { type: "gap" };
     while (signal?.aborted !== true) {
       const hadEnded = await tapped.hasEnded();
       const reply = await read(requests, tapped, id);

@@ -4,6 +4,7 @@ import type { AgentCell } from "../../actors/cell/cell.ts";
 import type { CellTable } from "../../actors/cell/cell-table.ts";
 import type { Checkpoints } from "../../actors/cell/checkpoints.ts";
 import type { BehaviorCatalog } from "../../actors/lifecycle/resource-snapshots.ts";
+import type { StartTells } from "../../actors/lifecycle/start-tells.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { SearchReply, SearchRequest } from "../../actors/thread/control-requests.ts";
@@ -20,6 +21,7 @@ import {
 } from "../../base/coordination/topology/tree.ts";
 import { meets } from "../../features/named/queries/conditions.ts";
 import type { Fields } from "../../features/named/queries/fields.ts";
+import { CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
 import { ABSENT, fieldAt, topFieldsOf } from "./state-fields.ts";
 
 /** A slice ends after this time, ms. No turn of its worker runs meanwhile. */
@@ -32,6 +34,7 @@ export interface SearchParts {
   readonly thread: ThreadContext;
   readonly cells: CellTable;
   readonly checkpoints: Checkpoints;
+  readonly lifecycle: { readonly startTells: Pick<StartTells, "arrivals"> };
   readonly resourceSnapshots: { readonly catalog: BehaviorCatalog };
 }
 
@@ -40,6 +43,7 @@ export function searchStates(parts: SearchParts, request: SearchRequest): Search
   const { ports, plan } = parts.thread;
   const roles = rolesOf(parts);
   if (!roles.includes(request.role)) return { matches: [], present: [], roles };
+  if (!hasAllStates(parts, request)) return { matches: [], present: [], isUnsettled: true };
   const paths = request.fields.map((field) => field.split("."));
   const present = new Set<string>();
   const matches: RoleMatch[] = [];
@@ -65,6 +69,20 @@ export function searchStates(parts: SearchParts, request: SearchRequest): Search
     bytes += sizeOf(match);
   }
   return { matches, present: [...present], example };
+}
+
+/** False if agents lack their states only because this worker stops, or their sector moves. They would pass for ones that do not match. */
+function hasAllStates(
+  { thread: { view }, lifecycle }: SearchParts,
+  { sectors }: SearchRequest,
+): boolean {
+  if (Atomics.load(view.control, CONTROL_STATE) === ThreadState.STOPPING) return false;
+  for (let sector = sectors.from; sector < sectors.to; sector++) {
+    const first = sector * view.topology.agentsPerSector;
+    const isArriving = lifecycle.startTells.arrivals.whenDelivered(first) !== undefined;
+    if (isArriving || view.placement[first] !== view.thread) return false;
+  }
+  return true;
 }
 
 /** The roles of the tree, and the exports that children can run. */

@@ -1,4 +1,5 @@
 import { findChild, resolveName } from "../../actors/inspection/resolver.ts";
+import { MeshStoppedError } from "../../base/api/actor/errors.ts";
 import type { ActorAccess } from "../../base/api/mesh/mesh-services.ts";
 import { withNames } from "../../features/named/admin/named-access.ts";
 import type { NamedClient } from "../../features/named/client.ts";
@@ -17,7 +18,14 @@ export function localServices(
   const { conflicts, guards, adminActions, incidents, ingress, operations } = main;
   const { thread, view } = main.dispatcher;
   // Another node passes on a child's path as it is.
-  const own = (name: string): string => resolveName(view, name);
+  const own = (name: string): string => {
+    try {
+      return resolveName(view, name);
+    } catch (error) {
+      // The stop may have ended the child.
+      throw main.isRunning ? error : new MeshStoppedError();
+    }
+  };
   const rows: ActorAccess = {
     tell: (target, message, options) => main.tell(target, message, options),
     ask: (target, message, options) => ingress.ask(target, message, options),

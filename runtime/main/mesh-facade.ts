@@ -5,7 +5,12 @@ import { addressIn, isName } from "../../actors/thread/addresses.ts";
 import { firstArgumentOf, optionsOf } from "../../actors/thread/call-options.ts";
 import type { ThreadPorts } from "../../actors/thread/context.ts";
 import type { AskOptions, TellOptions } from "../../base/api/actor/context.ts";
-import { InvalidOptionError, MeshError, UnknownActorError } from "../../base/api/actor/errors.ts";
+import {
+  InvalidOptionError,
+  MeshError,
+  MeshStoppedError,
+  UnknownActorError,
+} from "../../base/api/actor/errors.ts";
 import { checkType, knownOptions } from "../../base/api/actor/known-options.ts";
 import type { Log } from "../../base/api/actor/ports.ts";
 import type { Receipt } from "../../base/api/actor/receipt.ts";
@@ -196,7 +201,11 @@ export abstract class MeshFacade {
     const { inspection, route } = this.#mainServices;
     if (checkType("address", address, "string").includes(":"))
       route.names?.checkAgent("address", address);
-    return openTap(inspection, this.#services.names, address, signal);
+    return openTap(inspection, this.#services.names, address, signal).catch((error: MeshError) => {
+      // The stop may have ended the agent.
+      const mayBeOfStop = error.code === "MESH_UNKNOWN_ACTOR" && !this.#mainServices.isRunning;
+      throw mayBeOfStop ? new MeshStoppedError() : error;
+    });
   }
 
   async countUnsaved(address: string): Promise<number | undefined> {

@@ -1,4 +1,5 @@
 // Sites that spawn probes as children, and sensors. Garbage makes a probe or a sensor throw.
+import { once } from "node:events";
 import { conflict, defineAgent, ready, refuse } from "../../dist/index.js";
 
 export const sensor = defineAgent({
@@ -8,7 +9,7 @@ export const sensor = defineAgent({
     if (reading === "stale") throw refuse("STALE", "the reading is too old");
     if (reading === "disputed")
       return conflict({ type: "STATE_DIVERGENCE", expected: 1, received: 2 });
-    if (reading === "slow") return ctx.sleep(600_000).then(() => ready());
+    if (reading === "slow") return once(ctx.signal, "abort").then(() => ready());
     if (reading?.log) ctx.log.warn(reading.log);
     return ready(++state.handled);
   },

@@ -170,7 +170,9 @@ export interface Mesh extends AsyncDisposable {
    * Begins to record an agent's turns, and resolves with its reports. They end when `signal` aborts, when the loop over them
    * ends, or when a child ends or a member is removed. A worker has at most 16 taps.
    *
-   * Rejects with UnknownActorError, and with MESH_NO_ANSWER if the agent's worker is blocked.
+   * Rejects with UnknownActorError, with MESH_REQUEST at that limit, and with MESH_NO_ANSWER if the agent's worker is
+   * blocked or its node is silent for 10 s. This call and the loop reject with MESH_STOPPED when the mesh stops, and for a
+   * child with MESH_NODE_SILENT when its node does not answer.
    */
   tap(
     address: string,
@@ -183,8 +185,10 @@ export interface Mesh extends AsyncDisposable {
   countUnsaved(address: string): Promise<number | undefined>;
   /**
    * The name by which the mesh reports what a numeric address, a member's short name or a child's path stands for. Another
-   * node's child has that node's name first, as in `two/spawned-3`. Any other text stays as it is. Rejects with
-   * UnknownActorError for the path of a child that does not exist, and with MESH_NODE_SILENT if its node does not answer.
+   * node's child has that node's name first, as in `two/spawned-3`. Any other text stays as it is.
+   *
+   * For a child's path, it rejects with UnknownActorError if there is no such child, with MESH_NODE_SILENT if its node does
+   * not answer or its sector is between nodes, and with MESH_STOPPED if it finds no child once `stop` was called.
    */
   resolveName(name: string): Promise<string>;
   agents(filter?: AgentFilter): readonly AgentImpedance[];

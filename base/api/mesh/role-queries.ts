@@ -50,8 +50,9 @@ export interface RoleQueries<Roles> {
    * Finds the agents of a role by their live states: fixed agents, members, and the children that run the export of that
    * name. It uses no index, and reads the states between turns. Each match has the fields of the query, and up to 16 others.
    *
-   * Iterating over it rejects with MESH_NO_ANSWER if a worker is blocked, with MESH_UNKNOWN_KIND for an unknown role, and
-   * with InvalidOptionError for a field that no agent has.
+   * Iterating over it rejects with MESH_NO_ANSWER if a worker is blocked or a sector is between nodes for `timeoutMs`, with
+   * MESH_STOPPED once the agents stop, with MESH_UNKNOWN_KIND for an unknown role, and with InvalidOptionError for a field
+   * that no agent has.
    *
    * @example
    * const mesh = await createMesh({ agent: "./agents.js", tree: { site: { agents: { sensor: 100 } } } });

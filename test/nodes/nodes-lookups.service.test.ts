@@ -1,0 +1,61 @@
+// `resolveName`, `find` and `tap` while a node stops, dies or does not answer.
+import { expect, onTestFinished } from "vitest";
+import { UnknownActorError } from "../../dist/index.js";
+import { Bank } from "../support/bank.ts";
+import { newDirectory, openMesh } from "../support/embedded.ts";
+import { expectRightAtStop, expectRightDuring, lookupsOf, tree } from "../support/lookups.ts";
+import { agentModule, until } from "../support/mesh.ts";
+import { NatsServer } from "../support/nats-server.ts";
+import { testWith } from "../support/programs.ts";
+
+const test = testWith("nats-server");
+const PROGRAM = new URL("../support/depot-process.mjs", import.meta.url);
+const DEPOTS = [1, 2, 3, 4].map((nth) => `depot-${nth}`);
+const SILENT = { code: "MESH_NODE_SILENT" };
+
+/** The node `b` is in another process, and runs the depot `far`. */
+async function twoNodes() {
+  const server = await NatsServer.start();
+  onTestFinished(() => server.stop());
+  const optionsOf = (name: string) => ({
+    ...{ agent: agentModule("depot"), tree, dataDir: newDirectory(), workers: 1, log: "silent" },
+    nodes: { join: server.url, name, expected: 2, secret: "what the nodes of this test share" },
+  });
+  const [a, b] = await Promise.all([
+    openMesh(optionsOf("a")),
+    new Bank(onTestFinished).start(optionsOf("b"), PROGRAM),
+  ]);
+  await until("all children", () => a.status().children?.active === 16);
+  const far = await until("a depot", () => DEPOTS.find((each) => a.nodes.hostOf(each) === "b"));
+  return { a, b, far };
+}
+
+test("a node that stops does not report another's agents as unknown or missing", async () => {
+  const { a, far } = await twoNodes();
+  await expect(a.resolveName(`${far}/site/P9`)).rejects.toBeInstanceOf(UnknownActorError);
+  await expectRightAtStop(a, far);
+});
+
+test.for([
+  ["stops", (node) => node.ask("stop")],
+  ["dies", (node) => node.kill()],
+  ["does not answer", (node) => node.signal("SIGSTOP")],
+])("lookups are right, or say that a node is silent, while it %s", async ([how, end]) => {
+  const { a, b, far } = await twoNodes();
+  const path = `${far}/site/P1`;
+  const child = await a.resolveName(path);
+  const tap = await a.tap(child);
+  const lookups = lookupsOf(a, far);
+  // In a handover, a child ends between the resolution of its path and the tap.
+  if (how === "stops") delete lookups["tap of a child"];
+  const takeOver = async (): Promise<void> => {
+    await end(b);
+    await expect.poll(() => a.resolveName(path), { timeout: 60_000 }).toMatch(/^spawned-/);
+    await until("b is gone", () => a.nodes.keys.length === 1);
+  };
+
+  await expectRightDuring(takeOver(), lookups, [SILENT.code, "MESH_NO_ANSWER"]);
+  for (const lookup of Object.values(lookups)) await lookup();
+  await expect(tap.next()).rejects.toMatchObject(SILENT);
+  await expect(a.tap(child)).rejects.toMatchObject(SILENT);
+});
