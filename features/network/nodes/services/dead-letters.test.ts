@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { distributedDeadLetters, shareLetterDeletion } from "./dead-letters.ts";
 import { NodeClient } from "./node-client.ts";
+import { REPLAY_MS } from "./own-replays.ts";
 
 test("replayAll leaves a lost node's letters, and rejects only if that node is asked for", async () => {
   const nodes = new NodeClient({
@@ -63,4 +64,17 @@ test("a failure on another node fails a replay, an erasure and a deletion", asyn
   await expect(letters.replayAll()).rejects.toBe(failure);
   await expect(named.eraseCopiesElsewhere("user", {})).rejects.toBe(failure);
   await expect(named.deleteLettersElsewhere(["user:ada"])).rejects.toBe(failure);
+});
+
+test("another node has longer for a replay or a discard than it waits for a replay itself", async () => {
+  const timeouts = [];
+  const nodes = new NodeClient({
+    handlers: {},
+    ask: async (_node, _call, _args, timeoutMs) => timeouts.push(timeoutMs),
+  });
+  nodes.connect({ status: () => ({ name: "here" }), others: new Map([["live", "key"]]) });
+  const letters = distributedDeadLetters({}, nodes, {}, async () => true);
+  await letters.replay(1, "live");
+  await letters.discard({ id: 1, node: "live" });
+  expect(timeouts.map((timeoutMs) => timeoutMs > REPLAY_MS)).toEqual([true, true]);
 });

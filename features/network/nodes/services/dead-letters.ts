@@ -19,10 +19,13 @@ import type { NamedClient } from "../../../named/client.ts";
 import { type Gossip, sumCounts } from "../gateway/gossip.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { NodeClient } from "./node-client.ts";
+import { REPLAY_MS } from "./own-replays.ts";
 import { childAt } from "./remote-children.ts";
 
 /** Letters in one answer to `letters.match`. */
 const PAGE = 10_000;
+/** How long another node has for a replay or a discard, which wait for its disk, ms. The loss of that node ends the wait. */
+const CHANGE_MS = REPLAY_MS + 5_000;
 /** How often a deletion is tried while dead letters move between nodes, and the pause between two attempts, ms. */
 const DELETE_ATTEMPTS = 100;
 const RETRY_MS = 100;
@@ -135,7 +138,7 @@ export function distributedDeadLetters(
       };
       return { total: sum("total"), window: sum("window"), windowMs: own.windowMs, failedCalls };
     },
-    replay: (id, node) => nodes.askOwner(node, "replay", [id]),
+    replay: (id, node) => nodes.askOwner(node, "replay", [id], CHANGE_MS),
     replayAll(filter = {}) {
       // A lost node's letters are still listed. They remain, and must not keep the others from being replayed.
       const isLost = (node?: string): boolean =>
@@ -155,7 +158,7 @@ export function distributedDeadLetters(
       const isOneNode = node !== undefined || rest.id !== undefined;
       const asked = isOneNode ? [node] : [nodes.name, ...nodes.others];
       const counts = await Promise.all(
-        asked.map((each) => nodes.askOwner(each, "letters.discard", [filter])),
+        asked.map((each) => nodes.askOwner(each, "letters.discard", [filter], CHANGE_MS)),
       );
       return {
         discarded: counts.reduce((all, { discarded }) => all + discarded, 0),

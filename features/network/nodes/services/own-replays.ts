@@ -9,7 +9,7 @@ import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 /** How long a replay waits for the shared store to confirm this node's journal, ms. */
 const CONFIRM_MS = 2000;
 /** How long the caller of a replay waits for its result. The replay itself continues, ms. */
-const REPLAY_MS = 60_000;
+export const REPLAY_MS = 60_000;
 
 /**
  * Returns a function that replays a letter by its id. Letters are resent in the order of its calls. It resolves with
