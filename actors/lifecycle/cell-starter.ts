@@ -19,6 +19,7 @@ import type { CellTerminator } from "./cell-terminator.ts";
 import { FirstStarts } from "./first-starts.ts";
 import { markStarts, replaceEarlierStarts } from "./hook-starts.ts";
 import type { ActorLifecycleHooks, ActorLifecycleParts } from "./lifecycle-parts.ts";
+import type { SectorArrivals } from "./sector-arrivals.ts";
 import { endStartTells, type StartTells } from "./start-tells.ts";
 
 /** The collaborators of {@link CellStarter}. */
@@ -30,6 +31,7 @@ export interface CellStarterParts {
   readonly terminator: CellTerminator;
   readonly stopper: CellStopper;
   readonly startTells: StartTells;
+  readonly arrivals: SectorArrivals;
 }
 
 /** Makes a cell, which is one incarnation on an agent's mailbox, and gives it its state from `init` or `restore`. */
@@ -42,6 +44,7 @@ export class CellStarter {
   readonly #terminator: CellTerminator;
   readonly #stopper: CellStopper;
   readonly #startTells: StartTells;
+  readonly #arrivals: SectorArrivals;
 
   constructor(parts: CellStarterParts) {
     this.#thread = parts.thread;
@@ -51,6 +54,7 @@ export class CellStarter {
     this.#terminator = parts.terminator;
     this.#stopper = parts.stopper;
     this.#startTells = parts.startTells;
+    this.#arrivals = parts.arrivals;
   }
 
   /** Creates a new incarnation. Undefined if it is ready immediately, else a promise that never rejects. */
@@ -62,7 +66,7 @@ export class CellStarter {
   ): Promise<void> | undefined {
     const cleaning = this.#parts.stopHooks.pendingOf(this.#cells.cellOf(agent));
     const cell = this.createCell(agent, behavior, parent, bornIn);
-    return cleaning === undefined
+    return cleaning === undefined && this.#arrivals.whenDelivered(agent) === undefined
       ? this.#initialise(cell)
       : this.initialiseInOrder([cell], cleaning);
   }
@@ -108,10 +112,8 @@ export class CellStarter {
     const { behaviorSwap } = this.#parts;
     let state: unknown;
     const named = this.#name(cell.self);
-    this.#startTells.beforeStart(cell);
     try {
       state = behaviorSwap.isOwed(cell.self) ? behaviorSwap.owed(cell) : this.#load(cell);
-      state = this.#startTells.afterDeferred(cell, state);
     } catch (error) {
       if (named) this.#thread.view.control[CONTROL_CURRENT] = 0;
       this.#failedToStart(cell, error);
@@ -126,7 +128,7 @@ export class CellStarter {
 
   /**
    * Initialises each cell when the one before it is ready. The first waits for `cleaning`, because the last incarnations
-   * may still hold what the new ones open, such as a port or a lock.
+   * may still hold what the new ones open, such as a port or a lock. Each also waits while its sector arrives.
    */
   async initialiseInOrder(
     cells: readonly AgentCell[],
@@ -141,8 +143,10 @@ export class CellStarter {
     }
     let before = cleaning;
     for (const cell of cells) {
-      if (before !== undefined) {
+      const delivered = this.#arrivals.whenDelivered(cell.self);
+      if (before !== undefined || delivered !== undefined) {
         await before;
+        await delivered;
         await new Promise<void>((resolve) => this.#hooks.freezeGate.whenRunning(resolve));
       }
       if (!cell.alive) continue;

@@ -1,10 +1,10 @@
-import { isNamedRow, sectorOf } from "../../base/coordination/topology/topology.ts";
+import { fixedSectorOf, isNamedRow } from "../../base/coordination/topology/topology.ts";
 import { FrameFlag, frameFlags } from "../../mailbox/frame.ts";
 import type { MessageEntry } from "../../mailbox/overflow-store.ts";
 import type { ThreadContext } from "../thread/context.ts";
 
-/** The longest wait for a sector's messages, ms. Their lane may be stuck behind the mailbox of an agent that waits here. */
-export const MAX_ARRIVAL_MS = 5_000;
+/** Interval at which a waiting sector checks that its messages can still arrive, ms. */
+const CHECK_MS = 5_000;
 
 /** One start of a sector on this node. Main numbers them in ascending order. */
 interface Arrival {
@@ -14,18 +14,22 @@ interface Arrival {
 }
 
 /**
- * Knows the sectors whose agents start on this worker before the messages that have waited for them are in their mailboxes.
- * Their fixed agents take no turn until then: this node's senders already reach them directly, and would overtake those.
+ * Knows the sectors that have moved to this worker while earlier messages to or from their agents are on their way. Their fixed
+ * agents have mailboxes, but start only when those messages have arrived. This node's senders already reach these agents
+ * directly, and would overtake the earlier messages, as would the agents' own next sends.
  */
 export class SectorArrivals {
   readonly #thread: ThreadContext;
+  readonly #canTakeMessages: () => boolean;
   /** By sector. */
   readonly #open = new Map<number, Arrival>();
   /** By sector: its latest arrival that has ended. An end can overtake its beginning, which takes another lane. */
   readonly #ended = new Map<number, number>();
 
-  constructor(thread: ThreadContext) {
+  /** `canTakeMessages` is false while this worker's lanes may be stuck behind a full mailbox. */
+  constructor(thread: ThreadContext, canTakeMessages: () => boolean) {
     this.#thread = thread;
+    this.#canTakeMessages = canTakeMessages;
   }
 
   /** Call before agents of the sector start. */
@@ -38,11 +42,21 @@ export class SectorArrivals {
       resolve = settle;
     });
     this.#open.set(sector, { number, delivered, resolve });
-    const { wheel, nowMs } = this.#thread;
-    wheel.schedule(nowMs + MAX_ARRIVAL_MS, { onTimer: () => this.end(sector, number) }, 0);
+    this.#checkLater(sector, number);
   }
 
-  /** Call when the sector's waiting messages are in their mailboxes. */
+  /** If only the waiting agents' turns can make room for their messages, the wait has to end. */
+  #checkLater(sector: number, number: number): void {
+    const { wheel, nowMs } = this.#thread;
+    const onTimer = (): void => {
+      if (this.#open.get(sector)?.number !== number) return;
+      if (this.#canTakeMessages()) this.#checkLater(sector, number);
+      else this.end(sector, number);
+    };
+    wheel.schedule(nowMs + CHECK_MS, { onTimer }, 0);
+  }
+
+  /** Call when the sector's earlier messages have arrived. */
   end(sector: number, number: number): void {
     if (number <= (this.#ended.get(sector) ?? 0)) return;
     this.#ended.set(sector, number);
@@ -65,9 +79,9 @@ export class SectorArrivals {
         mailboxes.moveAhead(agent, hasPassedGateway);
   }
 
-  /** Resolves when a fixed agent has its waiting messages. Undefined if it has them now. */
+  /** Resolves when an agent may start. Undefined if it may now, as any but a fixed agent always may. */
   whenDelivered(agent: number): Promise<void> | undefined {
     if (this.#open.size === 0) return undefined;
-    return this.#open.get(sectorOf(this.#thread.view.topology, agent))?.delivered;
+    return this.#open.get(fixedSectorOf(this.#thread.view.topology, agent))?.delivered;
   }
 }

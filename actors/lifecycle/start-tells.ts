@@ -3,15 +3,13 @@
  * `restore` begins that loop is left out if an equal one from the agent already waits, one for one. If the loop
  * is in a one-shot timer instead, the tell replaces that timer.
  *
- * When a sector moves to this node, what waits is still on its way. The hook's tells to its own agent, and the agent's first
- * turn, are then deferred until it has arrived.
+ * When a sector moves to this node, the hook runs only once the waiting messages have arrived: see `sector-arrivals.ts`.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { TellOptions } from "../../base/api/actor/context.ts";
 import { writeMeaning } from "../../base/coordination/conflicts/written-value.ts";
 import { getOrCreate } from "../../base/coordination/primitives/bounded-map.ts";
 import { attempt } from "../../base/coordination/primitives/values.ts";
-import { isNamedRow } from "../../base/coordination/topology/topology.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
@@ -22,7 +20,6 @@ import type { PayloadReader } from "../messaging/payload-reader.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import { SectorArrivals } from "./sector-arrivals.ts";
 
 /** Messages, grouped by their text so that each is compared with few others. */
 type OwnTells = Map<string | undefined, unknown[]>;
@@ -54,10 +51,7 @@ export interface StartTellsParts {
 
 /** Finds the messages that `init` and `restore` send to their own agent although an equal one already waits. */
 export class StartTells {
-  readonly arrivals: SectorArrivals;
   readonly #parts: StartTellsParts;
-  /** For each hook that runs while its sector arrives: its tells to its own agent. */
-  readonly #deferred = new WeakMap<AgentCell, [message: unknown, options?: TellOptions][]>();
   /** The latest hook of each agent that has told itself. */
   readonly #told = new WeakMap<AgentCell, Told>();
   /** The messages of the thread's predecessor, until they are back in their mailboxes. */
@@ -68,7 +62,6 @@ export class StartTells {
 
   constructor(parts: StartTellsParts) {
     this.#parts = parts;
-    this.arrivals = new SectorArrivals(parts.thread);
   }
 
   /**
@@ -79,25 +72,6 @@ export class StartTells {
     this.#recovered = messages;
     this.#poison = poison;
     this.#recoveredByTarget = undefined;
-  }
-
-  /** Call before an incarnation's first hook, and pass that hook's result through {@link afterDeferred}. */
-  beforeStart(cell: AgentCell): void {
-    if (this.arrivals.whenDelivered(cell.self) === undefined || cell.parent >= 0) return;
-    if (!isNamedRow(this.#parts.thread.view.topology, cell.self)) this.#deferred.set(cell, []);
-  }
-
-  /** Returns the hook's state, as a promise while its sector arrives. */
-  afterDeferred(cell: AgentCell, state: unknown): unknown {
-    const tells = this.#deferred.get(cell);
-    if (tells === undefined) return state;
-    if (state instanceof Promise) return state.then((value) => this.afterDeferred(cell, value));
-    this.#deferred.delete(cell);
-    return Promise.resolve(this.arrivals.whenDelivered(cell.self)).then(() => {
-      for (const [message, options] of tells)
-        if (cell.alive) cell.context.tell(cell.ownRef, message, options);
-      return state;
-    });
   }
 
   /** What the next start of an agent can be expected to tell it, because the same hook has told it that here. */
@@ -115,11 +89,9 @@ export class StartTells {
     return behavior.restore !== undefined && this.#parts.checkpoints.has(self);
   }
 
-  /** Whether the running hook's tell to its own agent is left out or deferred. `message` is as its receiver would decode it. */
+  /** Whether the running hook's tell to its own agent is left out. `message` is as its receiver would decode it. */
   withholds(cell: AgentCell, message: unknown, options: TellOptions | undefined): boolean {
-    const deferred = this.#deferred.get(cell);
-    deferred?.push(options === undefined ? [message] : [message, { ...options }]);
-    if (deferred !== undefined || this.#isRepeat(cell, message, options)) return true;
+    if (this.#isRepeat(cell, message, options)) return true;
     cell.ownTimers?.cancelOnce(message);
     return false;
   }

@@ -25,10 +25,18 @@ export class ControlSender {
   }
 
   /** Sends a request to the worker of `target`; undefined on a timeout. MeshError MESH_REQUEST if the request fails. */
-  async ask(target: number, request: Request, timeoutMs: number): Promise<unknown> {
-    const answer = await this.#send(timeoutMs, (id) =>
-      this.#outbox.posts.control(target, id, request),
-    );
+  ask(target: number, request: Request, timeoutMs: number): Promise<unknown> {
+    return this.#ask(target, timeoutMs, (id) => this.#outbox.posts.control(target, id, request));
+  }
+
+  /** Like {@link ask}, but the request goes to `worker`, which had `target` until its sector left this node. */
+  askWorker(worker: number, target: number, request: Request, timeoutMs: number): Promise<unknown> {
+    const { posts } = this.#outbox;
+    return this.#ask(target, timeoutMs, (id) => posts.controlWorker(worker, target, id, request));
+  }
+
+  async #ask(target: number, timeoutMs: number, send: (id: number) => void): Promise<unknown> {
+    const answer = await this.#send(timeoutMs, send);
     if (answer.state !== 1) return undefined;
     const value = (answer.value ?? {}) as { error?: string };
     if (value.error === undefined) return value;
@@ -36,9 +44,11 @@ export class ControlSender {
     throw new MeshError("MESH_REQUEST", `${address}: ${value.error}`);
   }
 
-  /** Like {@link ask}, but the request follows main's earlier messages to that worker, and its answer is ignored. */
-  async askInOrder(target: number, request: Request, timeoutMs: number): Promise<void> {
-    await this.#send(timeoutMs, (id) => this.#outbox.posts.controlInOrder(target, id, request));
+  /** Like {@link ask}, but the request follows main's earlier messages to that worker. Resolves with whether it was answered. */
+  async askInOrder(target: number, request: Request, timeoutMs: number): Promise<boolean> {
+    const { posts } = this.#outbox;
+    const answer = await this.#send(timeoutMs, (id) => posts.controlInOrder(target, id, request));
+    return answer.state === 1;
   }
 
   /** Whether the agent is taking turns: a probe goes through its mailbox, and is answered without calling `receive`. */

@@ -125,10 +125,16 @@ export class FrameRouter {
 
   /** Writes the header and `length` bytes of the body. False when there is no space. */
   place(header: Header, length: number, body: FrameBody = this.#thread.codec): boolean {
-    const { view, counters } = this.#thread;
+    const { view } = this.#thread;
     const { kind, target } = header;
     const thread = kind === FrameKind.ANSWER ? threadOfAsker(view, target) : view.placement[target];
-    if (thread === GONE) return true;
+    return thread === GONE || this.placeOn(thread, header, length, body);
+  }
+
+  /** Like {@link place}, on this thread, wherever the target is placed. */
+  placeOn(thread: number, header: Header, length: number, body: FrameBody): boolean {
+    const { view, counters } = this.#thread;
+    const { target } = header;
     const flush = isMarked(header) ? this.#hooks.journal?.flush : undefined;
     if (thread === view.thread) {
       const slot = this.#hooks.inbox.allocate(FRAME_BYTES + length, header.priority === 3);

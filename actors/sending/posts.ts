@@ -196,6 +196,14 @@ export class Posts {
     this.#post(this.#prepare(FrameKind.CONTROL, main, target, request, 1, id, 0, true));
   }
 
+  /** Sends a control request of main to a worker that no longer has `target`. It is dropped if the lane is full. */
+  controlWorker(worker: number, target: number, id: number, request: unknown): void {
+    const { view, codec } = this.#thread;
+    const main = view.topology.orchestrator;
+    const length = this.#prepare(FrameKind.CONTROL, main, target, request, 3, id, 0, true);
+    this.#frames.placeOn(worker, this.#header, length, codec);
+  }
+
   /** Answers a control request. */
   replyControl(target: number, asker: number, id: number, value: unknown): void {
     const priority = answerPriority(3, 1);

@@ -103,6 +103,11 @@ export class UnsentMessages implements TimerTarget {
     return this.#held || this.#backlog.holdsBack(this.#prepared.queue);
   }
 
+  /** Whether no send may leave, because the mesh is frozen. */
+  get isHeld(): boolean {
+    return this.#held;
+  }
+
   /** Sends that wait for capacity, or for the outcome of their turn. */
   get waiting(): number {
     const { deadLetters } = this.#hooks;

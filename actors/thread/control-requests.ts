@@ -102,6 +102,13 @@ export interface ForwardingRequest {
   readonly verb: "forwarding";
 }
 
+/** Has a worker send what the agents of a departed sector have queued under `rows`. The reply is a `QueuedSends`. */
+interface SendQueuedRequest {
+  readonly verb: "send-queued";
+  readonly sector: number;
+  readonly rows: readonly number[];
+}
+
 /** Asks a worker whether it has events of these agents that main has yet to get. */
 interface WaitingEventsRequest extends IndexRange {
   readonly verb: "waiting-events";
@@ -324,6 +331,7 @@ export type Request =
   | DeliveredRequest
   | StartTellsRequest
   | ForwardingRequest
+  | SendQueuedRequest
   | WaitingEventsRequest
   | StatesRequest
   | (IndexRange & {

@@ -111,6 +111,7 @@ export interface MeshPlan {
   readonly maxPayloadBytes: number;
   readonly maxDeliveries: number;
   readonly heartbeatMs: number;
+  readonly watchdogMs: number;
   readonly supervision: Supervision;
   /** Whether agents that stop are restarted. */
   readonly restart: RestartType;

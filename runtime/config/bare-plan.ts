@@ -25,6 +25,7 @@ export function barePlan(
     maxPayloadBytes: MAX_PAYLOAD_BYTES,
     maxDeliveries: 3,
     heartbeatMs: 5000,
+    watchdogMs: 2000,
     supervision: completeSupervision(),
     restart: "transient",
     modules: [],

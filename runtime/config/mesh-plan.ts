@@ -60,6 +60,7 @@ export function planMesh(
     maxPayloadBytes: settings.maxPayloadBytes,
     maxDeliveries: settings.maxDeliveries,
     heartbeatMs: settings.heartbeatMs,
+    watchdogMs: settings.watchdogMs,
     supervision: settings.supervision,
     restart: settings.restart,
     regions: settings.regions,

@@ -44,10 +44,9 @@ import { defaultPayloadBytes, MAX_PAYLOAD_BYTES } from "./payload-size.ts";
 export interface Settings
   extends AgentModules,
     Pick<MeshPlan, "bounds" | "maxPayloadBytes" | "maxDeliveries" | "heartbeatMs" | "seed">,
-    Pick<MeshPlan, "supervision" | "restart" | "regions" | "predictor"> {
+    Pick<MeshPlan, "supervision" | "restart" | "regions" | "predictor" | "watchdogMs"> {
   readonly topology: Topology;
   readonly workers: number;
-  readonly watchdogMs: number;
   readonly custodyBytes: number;
   /** Undefined for the default, which depends on where the overflow is. */
   readonly overflowBytes: number | undefined;

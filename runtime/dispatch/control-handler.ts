@@ -138,7 +138,7 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
       case "move-in":
         return adoptAgents(request);
       case "delivered":
-        lifecycle.startTells.arrivals.end(request.sector, request.arrival);
+        lifecycle.arrivals.end(request.sector, request.arrival);
         return {};
       case "start-tells":
         return { tells: startTellsOf(request.from, request.to) };
@@ -150,6 +150,8 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
         };
       case "forwarding":
         return inbox.closed.progress;
+      case "send-queued":
+        return outbox.sendQueuedOf(request.sector, request.rows);
       case "move-out":
         sectorCoordinator.leave(sectorOf(view.topology, request.from));
         if (request.isLost) inbox.closed.dropOvertaken(request.from, request.to);
@@ -282,7 +284,7 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
   /** Starts agents that another node, or no node, was running. With `states: "none"`, local snapshots are stale. */
   function adoptAgents({ from, to, states, holdSinceMs, arrival = 0 }: MoveRequest): unknown {
     const starting: Promise<void>[] = [];
-    lifecycle.startTells.arrivals.begin(sectorOf(view.topology, from), arrival);
+    lifecycle.arrivals.begin(sectorOf(view.topology, from), arrival);
     if (states !== "cut") resourceSnapshots.forget(from, to);
     hooks.named?.adopt(sectorOf(view.topology, from), states !== "none", holdSinceMs);
     for (let agent = from; agent < to; agent++) {

@@ -4,7 +4,7 @@ import type { AgentCell } from "../../actors/cell/cell.ts";
 import type { CellTable } from "../../actors/cell/cell-table.ts";
 import type { Checkpoints } from "../../actors/cell/checkpoints.ts";
 import type { BehaviorCatalog } from "../../actors/lifecycle/resource-snapshots.ts";
-import type { StartTells } from "../../actors/lifecycle/start-tells.ts";
+import type { SectorArrivals } from "../../actors/lifecycle/sector-arrivals.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { SearchReply, SearchRequest } from "../../actors/thread/control-requests.ts";
@@ -34,7 +34,7 @@ export interface SearchParts {
   readonly thread: ThreadContext;
   readonly cells: CellTable;
   readonly checkpoints: Checkpoints;
-  readonly lifecycle: { readonly startTells: Pick<StartTells, "arrivals"> };
+  readonly lifecycle: { readonly arrivals: SectorArrivals };
   readonly resourceSnapshots: { readonly catalog: BehaviorCatalog };
 }
 
@@ -79,7 +79,7 @@ function hasAllStates(
   if (Atomics.load(view.control, CONTROL_STATE) === ThreadState.STOPPING) return false;
   for (let sector = sectors.from; sector < sectors.to; sector++) {
     const first = sector * view.topology.agentsPerSector;
-    const isArriving = lifecycle.startTells.arrivals.whenDelivered(first) !== undefined;
+    const isArriving = lifecycle.arrivals.whenDelivered(first) !== undefined;
     if (isArriving || view.placement[first] !== view.thread) return false;
   }
   return true;

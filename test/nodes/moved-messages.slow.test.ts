@@ -1,68 +1,9 @@
 // Messages that are between three nodes when a worker dies, or a node stops or is lost. In virtual time.
 import { expect, test, vi } from "vitest";
 import { defineAgent } from "../../index.ts";
-import { localServices } from "../../runtime/main/local-services.ts";
-import { JournalDisk } from "../../testing/simulator/journal-disk.ts";
-import { SeededRandom } from "../../testing/simulator/random.ts";
-import { NodeServer } from "../support/node-network.ts";
-import { meshWorld, passUntil } from "../support/simulated-mesh.ts";
-import { SimulatedNode } from "../support/simulated-node.ts";
+import { kill, servicesOf, stop, tell, threeNodes } from "../support/three-nodes.ts";
 
-const TOPOLOGY = { sectors: 3, clustersPerSector: 1, agentsPerCluster: 1 };
 const DURABLE = { durable: true };
-
-/** Three nodes with one stored agent each. `steps` has what an agent does for a message; any other message is noted in `heard`. */
-async function threeNodes(steps = {}) {
-  const world = meshWorld(1, 0);
-  const chance = new SeededRandom(1, "disks");
-  const server = new NodeServer(world.time, new SeededRandom(1, "network"));
-  server.sharedStore = "postgres";
-  const heard = [];
-  let isFirstBlock = true;
-  const behavior = defineAgent({
-    init: () => ({}),
-    snapshot: (state) => state,
-    restore: (state) => state,
-    async receive(state, message, ctx) {
-      if (message in steps) await steps[message](ctx, state);
-      else if (message !== "block") heard.push(message);
-      // What follows this message waits in the mailbox until the agent has moved.
-      else if (isFirstBlock) {
-        isFirstBlock = false;
-        await ctx.timers.sleep(60_000);
-      }
-    },
-    signal: (_, { type }) => void heard.push(type),
-  });
-  const all = [];
-  function join(name: string): SimulatedNode {
-    const node = new SimulatedNode(world, server, {
-      ...{ name, number: all.length + 1, leaseMs: 800, expected: 3, workers: 1, behavior },
-      ...{ topology: TOPOLOGY, checkpointMs: 100, disk: new JournalDisk(() => chance.next()) },
-    });
-    all.push(node);
-    void node.join();
-    return node;
-  }
-  async function pass(ms: number): Promise<void> {
-    const meshes = () => all.filter((node) => node.isAlive).map(({ mesh }) => mesh);
-    await passUntil(world, meshes, world.time.currentMs + ms, () => false);
-    expect(world.oracle.violation).toBeUndefined();
-  }
-  for (const name of ["a", "b", "c"]) join(name);
-  await pass(4000);
-  /** By agent. */
-  const hosts = [0, 1, 2].map((sector) => all.find((node) => node.runs(sector)));
-  return { hosts, heard, pass, join, time: world.time };
-}
-
-const servicesOf = (node) => localServices(node.mesh.mainServices);
-const tell = (node, ...args) => void servicesOf(node).actors.tell(...args);
-const stop = (node) => void node.stop().then(() => node.mesh.threads.halt());
-function kill(node): void {
-  node.die();
-  node.mesh.threads.halt();
-}
 
 for (const [fault, end] of Object.entries({ "is lost": kill, stops: stop })) {
   test(`the app's plain and durable tells stay in order when their agent's node ${fault}`, async () => {

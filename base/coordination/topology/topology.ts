@@ -307,6 +307,11 @@ export function sectorOf(topology: Topology, index: number): number {
   return index < topology.orchestrator ? index - topology.coordinatorBase : -1;
 }
 
+/** The sector of a fixed agent's row; −1 for any other row. */
+export function fixedSectorOf(topology: Topology, row: number): number {
+  return isFixedRow(topology, row) ? sectorOf(topology, row) : -1;
+}
+
 /** The agent slots of a cluster, given its mesh-wide index. Allocates a list. */
 export function agentsOfCluster({ agentsPerCluster }: Topology, cluster: number): number[] {
   return Array.from({ length: agentsPerCluster }, (_, i) => cluster * agentsPerCluster + i);

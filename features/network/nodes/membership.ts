@@ -114,6 +114,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
     writer: () => (leases.holds(sectors) && !stopped ? ownKey() : undefined),
   });
   endpoint.agenda = agenda;
+  endpoint.ownKey = ownKey;
   const arrivingStates = new ArrivingStates({ ...parts, drainMs: options.drainMs, isSettled });
   const availability = new Availability({ ...ports, arrivingStates }, leases);
   const sectorStates = new SectorStates({ ...parts, patienceMs: options.patienceMs, report });

@@ -76,7 +76,7 @@ export class NodeDeparture {
     const { endpoint, leases, moves, peers, liveNodes, clock, wait, log, ownKey } = this.#ports;
     while (clock.nowMs() < endMs) {
       // Also wait for unacknowledged messages in both directions, while this node can still handle them.
-      const isFree = leases.held === 0 && moves.isIdle;
+      const isFree = leases.held === 0 && moves.isIdle && endpoint.departedSends.isIdle;
       if (
         isFree &&
         endpoint.gateway.held === 0 &&

@@ -2,7 +2,7 @@ import type { JournalTail } from "../../../storage/journal/journal-tail.ts";
 import { NEWER_RUNTIME } from "../../named/calls/code-features.ts";
 import type { ArrivingStates } from "./arriving-states.ts";
 import type { EndedAgents } from "./ended-agents.ts";
-import type { ArrivalBarrier } from "./gateway/arrival-barrier.ts";
+import type { ArrivalBarrier, ArrivalSources } from "./gateway/arrival-barrier.ts";
 import type { LeaseChange } from "./leases/lease-change.ts";
 import { keyOf } from "./leases/lease-records.ts";
 import type { LiveNodes } from "./live-nodes.ts";
@@ -168,13 +168,19 @@ export class SectorMoves {
 
   async #takeOver(leaseId: number, epoch: number, holds: () => boolean): Promise<void> {
     const { endpoint, config, sectorStates, liveNodes } = this.#ports;
-    const barrier = endpoint.barriers.beforeArrival(leaseId, epoch, {
+    const sources: ArrivalSources = {
       nodes: () => liveNodes.keys,
       lostJournals: sectorStates.lostMessagesOf(leaseId),
       // The other nodes do not act on a move while the mesh is frozen.
       isWanted: () => holds() && config.current.frozen === null,
-    });
-    await this.#startSector(leaseId, epoch, holds, barrier).finally(() => barrier.close());
+    };
+    const barrier = endpoint.barriers.beforeArrival(leaseId, epoch, sources);
+    // This wait outlasts a freeze, in which no agent starts anyway.
+    const senders = { nodes: sources.nodes, isWanted: holds };
+    const earlierSends = endpoint.barriers.awaitEarlierSends(leaseId, epoch, senders);
+    await this.#startSector(leaseId, epoch, holds, barrier, earlierSends).finally(() =>
+      barrier.close(),
+    );
   }
 
   async #startSector(
@@ -182,6 +188,7 @@ export class SectorMoves {
     epoch: number,
     holds: () => boolean,
     barrier: ArrivalBarrier,
+    earlierSends: Promise<void>,
   ): Promise<void> {
     const { endpoint, leases, tail, sectorStates, endedAgents, arrivingStates, report } =
       this.#ports;
@@ -216,7 +223,7 @@ export class SectorMoves {
       endpoint.gateway.onSectorBack(leaseId);
       endpoint.watches.onArrival(leaseId);
     };
-    const tenure = { holds, settle, barrier, ended, onPlaced };
+    const tenure = { holds, settle, barrier, earlierSends, ended, onPlaced };
     await endpoint.takeOver(leaseId, epoch, states, tenure, past);
     arrivingStates.onArrival(leaseId, states, ended.unrestored);
   }

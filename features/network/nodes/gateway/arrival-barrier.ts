@@ -31,11 +31,10 @@ export interface ArrivalBarrierPorts extends ArrivalSources {
   /** Asks a node to send its messages for the sector. Rejects like a request between nodes. */
   ask(node: string, hasStarted: boolean): Promise<SendProgress>;
   readonly later: Scheduler;
-  readonly awaitsSilentNodes: boolean;
 }
 
 /**
- * Collects the messages that have waited for a sector, so that no later call overtakes them. A live node sends its own,
+ * Collects the messages that have waited for a sector, so that no later message overtakes them. A live node sends its own,
  * however long that takes. The wait for a node otherwise ends only with its lease, and its messages are then read from
  * the copy of its journal. Nothing here rejects.
  */
@@ -112,9 +111,9 @@ export class ArrivalBarrier {
   }
 
   async #askUntilSent(node: string): Promise<void> {
-    const { ask, nodes, awaitsSilentNodes } = this.#ports;
+    const { ask, nodes } = this.#ports;
     const onError = ({ code }: MeshError): SendProgress =>
-      code === "MESH_NODE_SILENT" && awaitsSilentNodes ? "sending" : "sent";
+      code === "MESH_NODE_SILENT" ? "sending" : "sent";
     this.#asked.add(node);
     this.#sending.add(node);
     while (this.#isWanted() && nodes().includes(node)) {

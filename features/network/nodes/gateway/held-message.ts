@@ -17,6 +17,8 @@ export interface Held {
   /** The registry row whose queue depth includes this message ({@link RemoteRows.rowOf}), while `counted` is true. */
   row: number;
   counted: boolean;
+  /** The message does not count toward the limit of all held messages: see `HeldMessages.exemptRows`. */
+  isExempt: boolean;
   /** The origin and sequence number that identify a durable message in every journal; null for other messages. */
   name: DurableName | null;
   /** The message is durable and was delivered to its agent here, so another node may have released its own copy. */
@@ -49,6 +51,7 @@ export function nothingHeld(): Held {
     unsentTo: undefined,
     row: 0,
     counted: false,
+    isExempt: false,
     name: null,
     isTaken: false,
     isUnwritten: false,

@@ -24,6 +24,12 @@ export interface HeldMessagesParts {
 
 /** The outbound messages that other nodes have not finished, and the ways in which one ends. It does not route them. */
 export class HeldMessages {
+  /**
+   * The receivers whose backlogs main is taking from a worker, because their senders have moved. Their messages do not count
+   * toward the limit at which all remote agents appear full, or one slow receiver would hold up the messages for all others.
+   */
+  exemptRows: ReadonlySet<number> = new Set();
+  #exemptCount = 0;
   readonly #thread: ThreadContext;
   readonly #parts: HeldMessagesParts;
   readonly #rows: RemoteRows;
@@ -60,6 +66,11 @@ export class HeldMessages {
   /** The number of messages, including spilled calls. */
   get size(): number {
     return this.#held.size + this.#spilled.calls.size;
+  }
+
+  /** The number of messages in custody that are not exempt. */
+  get load(): number {
+    return this.#held.size - this.#exemptCount;
   }
 
   /** The ids of all messages, those of spilled calls first. */
@@ -102,6 +113,8 @@ export class HeldMessages {
     }
     held.row = this.#rows.rowOf(view.custody, slot + SLOT_FRAME);
     held.counted = this.#rows.count(held.row, Frame.length(words, slot + SLOT_FRAME), 1);
+    held.isExempt = this.exemptRows.has(held.row);
+    if (held.isExempt) this.#exemptCount++;
     return held;
   }
 
@@ -191,6 +204,9 @@ export class HeldMessages {
     }
     const { words } = this.#thread.view.custody;
     if (held.counted) this.#rows.count(held.row, Frame.length(words, slot + SLOT_FRAME), -1);
-    this.#departures.ended(this.#held.size);
+    if (held.isExempt) this.#exemptCount--;
+    // A spilled call is forgotten again after it has been restored.
+    held.isExempt = false;
+    this.#departures.ended(this.load);
   }
 }

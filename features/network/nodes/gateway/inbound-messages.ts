@@ -108,11 +108,16 @@ export class InboundMessages {
    * then follow from here instead of going back to that node.
    */
   adoptTells(node: string): void {
-    const { owed } = this.#ports;
     const isTell = ({ node: from, block, word }: EarlyMessage): boolean =>
       from === node && isTransientTell(Frame.type(block.words, word));
     for (const { block, word, offsetMs } of this.early.takeWhere(isTell))
       this.#placeInOrder(node, block, word, offsetMs);
+    this.adoptPlacedTells(node);
+  }
+
+  /** Like {@link adoptTells}, but the tells for sectors that have yet to arrive stay their sender's. */
+  adoptPlacedTells(node: string): void {
+    const { owed } = this.#ports;
     const tells = owed.numbersWhere((each) => each.node === node && each.kind === FrameKind.TELL);
     for (const number of tells) owed.finish(number);
   }

@@ -34,6 +34,7 @@ import type { SharedAgenda } from "../leases/shared-agenda.ts";
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
 import { NodeRpc } from "../transport/node-rpc.ts";
 import { type Confirm, callConfirmer } from "./confirmed-calls.ts";
+import { DepartedSends } from "./departed-sends.ts";
 import { type CompareDiverged, divergences } from "./divergences.ts";
 import type { Gossip } from "./gossip.ts";
 import { type AwaitListeners, listenerWaits } from "./listener-waits.ts";
@@ -76,6 +77,8 @@ export class NodeEndpoint {
   hasWholeCopy: () => boolean = () => true;
   /** Like {@link hasWholeCopy}, and on PostgreSQL this node's lease is valid too, so that no other node has changed its agents. */
   isCopied: () => boolean = () => true;
+  /** The key by which the other nodes know this one. */
+  ownKey: () => string = () => "";
   /** The error of a node whose database has lost commits, and which serves no more. Undefined for any other node. */
   storeFailure: () => Error | undefined = () => undefined;
   /** Deletes the dead letters of these messages, if they have any. */
@@ -109,6 +112,7 @@ export class NodeEndpoint {
   /** The waiting operations in the shared store. Set by the lease layer. */
   agenda: SharedAgenda | undefined;
   readonly barriers: MoveBarriers;
+  readonly departedSends: DepartedSends;
   readonly awaitListeners: AwaitListeners;
   /** See {@link remoteTiers}. */
   readonly sendRaisedTiers: () => void;
@@ -171,7 +175,11 @@ export class NodeEndpoint {
     const send = (node: string, message: NodeMessage): void => gateway.send(node, message);
     this.rpc = new NodeRpc({ later: ports.later, send });
     this.watches = new WatchRenewals(thread, ports.outbox, this.rpc, gateway.inbound);
-    this.barriers = moveBarriers(this.rpc, gateway, map, ports.later, thread);
+    const { rpc } = this;
+    const ownKey = (): string => this.ownKey();
+    const departedSends = new DepartedSends({ ...ports, map, gateway, rpc, ownKey });
+    this.departedSends = departedSends;
+    this.barriers = moveBarriers({ ...ports, rpc, gateway, map, departedSends });
     const { clock } = thread.ports;
     this.awaitListeners = listenerWaits(this.rpc, ports.events.movedCalls, ports.later, clock);
     this.sendRaisedTiers = remoteTiers({ ...ports, view, rpc: this.rpc, gateway, map });
@@ -187,7 +195,7 @@ export class NodeEndpoint {
     this.rpc.handlers[OUTCOMES] = (messageId: string, outcomes: AgentOutcomes) =>
       records.learn(messageId, outcomes);
     this.#compareDiverged = divergences(thread, conflictReporter, ports.requests);
-    this.migration = new SectorMigration({ ...ports, map, rows, gateway });
+    this.migration = new SectorMigration({ ...ports, map, rows, gateway, departedSends });
     hooks.bind({ gateway });
   }
 
@@ -248,6 +256,7 @@ export class NodeEndpoint {
 
   /** Ends all waits for other nodes. Call it when this node has left. */
   close(): void {
+    this.departedSends.close();
     this.rpc.close();
     this.gateway.deliveries.close();
   }

@@ -206,7 +206,7 @@ export class NodeGateway implements Gateway {
     const isOfTurn = this.#copyRules.mustWait(held, sender);
     held.isUnwritten = this.#unwritten?.keeps(held.id, sender, isOfTurn) === true;
     this.#route(held);
-    this.departures.begun(this.#held.inCustody.size);
+    this.departures.begun(this.#held.load);
     return true;
   }
 
@@ -361,6 +361,16 @@ export class NodeGateway implements Gateway {
   /** See {@link HeldMessages.spillSentCalls}. */
   spillSentCalls(): void {
     this.#held.spillSentCalls();
+  }
+
+  /** The messages in custody that match, oldest first. */
+  heldWhere(matches: (held: Held) => boolean): Held[] {
+    return this.#held.inCustody.filter(matches);
+  }
+
+  /** Sets {@link HeldMessages.exemptRows}. */
+  exemptRows(rows: ReadonlySet<number>): void {
+    this.#held.exemptRows = rows;
   }
 
   /** The number of a sector's messages that wait for the journal's copy. */

@@ -1,7 +1,7 @@
 import type { DepartureQueue } from "../../../../actors/messaging/gateway.ts";
 import { MAX_WAITING_BYTES } from "../../../../actors/sending/send-backlog.ts";
 import type { ThreadContext } from "../../../../actors/thread/context.ts";
-import { sectorOf } from "../../../../base/coordination/topology/topology.ts";
+import { fixedSectorOf, sectorOf } from "../../../../base/coordination/topology/topology.ts";
 import * as Frame from "../../../../mailbox/frame-fields.ts";
 import { entryMemory } from "../../../../mailbox/journal-entry.ts";
 import type { FrameMemory } from "../../../../mailbox/ring.ts";
@@ -34,6 +34,8 @@ export class OutboundOverflow implements DepartureQueue {
   /** Scratch frame through which queued messages are passed to main's inbox, one at a time. */
   readonly #frame: FrameMemory;
   #bytes = 0;
+  /** By sector: the number of queued messages that its fixed agents have sent. */
+  readonly #countsFrom = new Map<number, number>();
   /** Messages that have left the queue of the bulk lanes so far. */
   #taken = 0;
   #held = 0;
@@ -65,6 +67,15 @@ export class OutboundOverflow implements DepartureQueue {
     return () => Math.max(0, end - this.#taken);
   }
 
+  /** Whether a message of one of the sector's fixed agents is queued. */
+  hasFrom(sector: number): boolean {
+    return (this.#countsFrom.get(sector) ?? 0) > 0;
+  }
+
+  #countFrom(sector: number, change: number): void {
+    this.#countsFrom.set(sector, (this.#countsFrom.get(sector) ?? 0) + change);
+  }
+
   holdsBack(urgent: boolean): boolean {
     return !(urgent ? this.#urgent : this.#bulk).isEmpty;
   }
@@ -82,11 +93,14 @@ export class OutboundOverflow implements DepartureQueue {
     const frame = bytes.slice(word * 4, word * 4 + length);
     const isCounted =
       sectorOf(this.#thread.view.topology, target) >= 0 && this.#rows.count(target, length, 1);
+    const sendingSector = fixedSectorOf(this.#thread.view.topology, Frame.source(words, word));
+    this.#countFrom(sendingSector, 1);
     this.#bytes += length + ENTRY_BYTES;
     (urgent ? this.#urgent : this.#bulk).place(() => {
       this.#frame.bytes.set(frame);
       if (!take(this.#frame)) return false;
       if (!urgent) this.#taken++;
+      this.#countFrom(sendingSector, -1);
       this.#bytes -= length + ENTRY_BYTES;
       // Main now holds the message, and has counted it.
       if (isCounted) this.#rows.count(target, length, -1);

@@ -79,6 +79,11 @@ export class SectorMap {
     return this.#hosts.find(({ node }) => node !== undefined)?.node;
   }
 
+  /** The other nodes that run sectors. */
+  get nodes(): Set<string> {
+    return new Set(this.#hosts.flatMap(({ node }) => node ?? []));
+  }
+
   /** Whether another node runs any sector. */
   isHost(node: string): boolean {
     return this.#hosts.some((host) => host.node === node);

@@ -47,7 +47,13 @@ async function takeOver(
   const later = (): never => assert.fail("nothing is to be waited for");
   const moves = new SectorMigration({ thread: main.thread, requests, later, map, rows, gateway });
   const barrier = { isComplete: true, collectRest: async () => {}, takeRecovered: () => [] };
-  const tenure = { holds: () => holds(config.length), settle: async () => true, barrier };
+  const earlierSends = new Promise<void>(() => {});
+  const tenure = {
+    holds: () => holds(config.length),
+    settle: async () => true,
+    barrier,
+    earlierSends,
+  };
   await moves.takeOver(SECTOR, 1, STATES, tenure);
   return { config, isHere: map.isHere(SECTOR) };
 }
@@ -109,7 +115,17 @@ async function departing(
   const requests = { ask } as unknown as ControlSender;
   const events = { isWorking: () => false, hasOfChildren: () => false };
   const { thread } = main;
-  const moves = new SectorMigration({ thread, requests, later, map, rows, gateway, events });
+  const departedSends = { begin() {} };
+  const moves = new SectorMigration({
+    thread,
+    requests,
+    later,
+    map,
+    rows,
+    gateway,
+    events,
+    departedSends,
+  });
   map.place(SECTOR, true);
   const giveUp = (keep = async (states) => void seen.kept.push(states)) =>
     moves.giveUp(SECTOR, { drainMs: 60_000, keep, onPhase() {} });

@@ -1,5 +1,4 @@
 import type { SectorEvents } from "../../../../actors/events/sector-events.ts";
-import { MAX_ARRIVAL_MS } from "../../../../actors/lifecycle/sector-arrivals.ts";
 import type { ForwardingProgress } from "../../../../actors/messaging/closed-mailboxes.ts";
 import { type ControlSender, REQUEST_MS } from "../../../../actors/messaging/control-sender.ts";
 import type { ThreadContext } from "../../../../actors/thread/context.ts";
@@ -24,7 +23,9 @@ import type { Scheduler } from "../../../../base/platform/scheduler.ts";
 import { controlOf } from "../../../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../../../mailbox/layout.ts";
 import type { ArrivalBarrier } from "./arrival-barrier.ts";
+import type { DepartedSends } from "./departed-sends.ts";
 import { type DurablePast, NO_PAST } from "./inbound-durable.ts";
+import { stuckWorkerMs, whenLanesRead } from "./lane-waits.ts";
 import type { NodeGateway } from "./node-gateway.ts";
 import type { EndedRows, RemoteRows } from "./remote-rows.ts";
 import type { SectorHost, SectorMap } from "./sector-map.ts";
@@ -67,6 +68,8 @@ export interface Tenure {
   settle(): Promise<boolean>;
   /** Collects the messages that have waited for the sector on other nodes. */
   readonly barrier: Pick<ArrivalBarrier, "isComplete" | "collectRest" | "takeRecovered">;
+  /** Resolves when what the sector's fixed agents have sent from other nodes has arrived. */
+  readonly earlierSends: Promise<void>;
   /** The agents that had ended on the sector's last node. */
   readonly ended?: EndedRows;
   /** Called when the sector has become reachable here, before its agents start. */
@@ -115,6 +118,7 @@ export interface SectorMigrationPorts {
   readonly map: SectorMap;
   readonly rows: RemoteRows;
   readonly gateway: NodeGateway;
+  readonly departedSends: Pick<DepartedSends, "begin">;
   readonly events: Pick<SectorEvents, "isWorking" | "hasOfChildren">;
 }
 
@@ -189,8 +193,8 @@ export class SectorMigration {
       ...(holdSinceMs && { holdSinceMs }),
     });
     this.#deliverWaiting(sector, barrier, past);
-    // Not awaited: the worker stops waiting by itself if this is stuck or lost.
-    this.#reportDelivered(sector, arrival).catch(() => {});
+    // It rejects only when the workers stop.
+    this.#reportDelivered(sector, arrival, tenure.earlierSends).catch(() => {});
     thread.nudge();
     // The last cluster has named agents, which start at once. Meanwhile main passes on the workers' earlier calls.
     const release = async (): Promise<void> => {
@@ -217,38 +221,63 @@ export class SectorMigration {
     gateway.moved(sector, recovered, open);
   }
 
-  /** Lets a sector's fixed agents take turns, once they have what has waited for them. See `sector-arrivals.ts`. */
-  async #reportDelivered(sector: number, arrival: number): Promise<void> {
+  /** Lets a sector's fixed agents start, once the earlier messages to and from them have arrived. See `sector-arrivals.ts`. */
+  async #reportDelivered(sector: number, arrival: number, sends: Promise<void>): Promise<void> {
+    const { map } = this.#ports;
+    await Promise.all([
+      this.#collectLocalSends(sector),
+      sends.then(() => this.#whenInMailboxes(sector)),
+    ]);
+    const request = { verb: "delivered", sector, arrival } as const;
+    while (map.isHere(sector) && !(await this.#askAfterWaiting(sector, request)));
+  }
+
+  /** Resolves when main has routed what this node's agents sent to the sector before it was here. */
+  async #collectLocalSends(sector: number): Promise<void> {
     const { gateway, thread } = this.#ports;
     // Twice, because a worker publishes its answer just before the messages of the same cycle.
-    await this.#askEachWorker();
-    await this.#askEachWorker();
+    if (await this.#askEachWorker()) await this.#askEachWorker();
     await this.#untilNoneLeft(thread.view.lanes.watchUnread());
     await this.#untilNoneLeft(gateway.departures.watchQueued());
     await this.#untilNoneLeft(() => gateway.countUnwritten(sector));
-    await this.#askAfterWaiting(sector, { verb: "delivered", sector, arrival });
   }
 
-  /** Resolves when each worker with agents has committed what it has sent so far, and routes by the present placement. */
-  async #askEachWorker(): Promise<void> {
+  /** Resolves when the workers have read what has come from other nodes so far. A local sender would reach them directly. */
+  async #whenInMailboxes(sector: number): Promise<void> {
+    const { gateway, thread, later } = this.#ports;
+    await gateway.whenPlaced();
+    // Main publishes its lanes only at the end of a cycle.
+    await this.#askLead(
+      sector * thread.view.topology.agentsPerSector,
+      { verb: "forwarding" },
+      REQUEST_MS,
+    );
+    await whenLanesRead(thread, later, 0, () => !this.#isAbandoned);
+  }
+
+  /**
+   * Resolves when each worker with agents has committed what it has sent so far, and routes by the present placement. False
+   * if one is stuck.
+   */
+  async #askEachWorker(): Promise<boolean> {
     const { map, thread } = this.#ports;
     const { sectors, agentsPerSector } = thread.view.topology;
     const firstAgents = new Map<number, number>();
     for (let sector = 0; sector < sectors; sector++)
       if (map.isHere(sector)) firstAgents.set(map.homeOf(sector), sector * agentsPerSector);
     const ask = (agent: number): Promise<unknown> =>
-      this.#askLead(agent, { verb: "forwarding" }, MAX_ARRIVAL_MS);
-    await Promise.all(firstAgents.values().map(ask));
+      this.#askLead(agent, { verb: "forwarding" }, stuckWorkerMs(thread));
+    return !(await Promise.all(firstAgents.values().map(ask))).includes(undefined);
   }
 
-  /** Sends a request to a sector's worker, behind the messages that main has for it now. */
-  async #askAfterWaiting(sector: number, request: Request): Promise<void> {
+  /** Sends a request to a sector's worker, behind the messages that main has for it now. False if it does not answer. */
+  async #askAfterWaiting(sector: number, request: Request): Promise<boolean> {
     const { gateway, requests, thread } = this.#ports;
     const { topology } = thread.view;
     await this.#untilNoneLeft(gateway.departures.watchQueued());
     await gateway.whenPlaced();
     const lead = leadOf(topology, sector * topology.clustersPerSector);
-    await requests.askInOrder(lead, request, REQUEST_MS);
+    return requests.askInOrder(lead, request, REQUEST_MS);
   }
 
   /** Journals the cut's durable messages before the lease points other nodes at this node's journal. */
@@ -391,6 +420,7 @@ export class SectorMigration {
     rows.vacate(sector);
     if (isLost) gateway.dropOwnTells(repeated);
     gateway.moved(sector);
+    this.#ports.departedSends.begin(sector);
     return true;
   }
 
