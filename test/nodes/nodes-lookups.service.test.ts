@@ -59,3 +59,14 @@ test.for([
   await expect(tap.next()).rejects.toMatchObject(SILENT);
   await expect(a.tap(child)).rejects.toMatchObject(SILENT);
 });
+
+test("a list has thousands of another node's children", async () => {
+  const { a, far } = await twoNodes();
+  const names = Array.from({ length: 3000 }, (_, nth) => `job-${nth}`);
+  await Promise.all(names.map((name) => a.ask(`${far}/site`, name, { timeoutMs: 60_000 })));
+  const listed = async () => {
+    const rows = await a.listAgents({ children: true, limit: 10_000 });
+    return rows.filter(({ agentId }) => /^b\/spawned-\d+\/job-/.test(agentId)).length;
+  };
+  await expect.poll(listed, { timeout: 30_000 }).toBe(names.length);
+});

@@ -25,20 +25,3 @@ test("shortens a long line and says so", () => {
   assert.isTrue(text.fields.truncated);
   assert.deepInclude(values, { message: "many values", fields: { truncated: true } });
 });
-
-test("pages go back without a gap or a repeat while lines are added, and end at the overwritten ones", () => {
-  const log = new RecentLog(recentLogMemory());
-  for (let n = 0; n < RECENT_LINES; n++) log.add(line({ n }));
-  const first = log.page(null, 1);
-  assert.deepEqual(
-    first.entries.map(({ fields }) => fields.n),
-    [RECENT_LINES - 1],
-  );
-  for (let n = 0; n < RECENT_LINES - 3; n++) log.add(line({ n: "newer" }));
-  const rest = log.page(first.before, 10_000);
-  assert.deepEqual(
-    rest.entries.map(({ fields }) => fields.n),
-    [RECENT_LINES - 3, RECENT_LINES - 2],
-  );
-  assert.isNull(rest.before);
-});

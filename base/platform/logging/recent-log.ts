@@ -23,13 +23,6 @@ export function recentLogMemory(): SharedArrayBuffer {
   return new SharedArrayBuffer(4 * HEADER_WORDS + RECENT_LINES * SLOT_BYTES);
 }
 
-/** Consecutive lines, oldest first. */
-export interface LogPage {
-  readonly entries: LogEntry[];
-  /** Where the page of the older lines ends; null if there are none. */
-  readonly before: number | null;
-}
-
 /** One thread's view of the ring. */
 export class RecentLog {
   readonly #header: Int32Array;
@@ -54,31 +47,20 @@ export class RecentLog {
 
   /** The kept lines, oldest first. A line that is being written is left out. */
   read(): LogEntry[] {
-    return this.page(null, Number.POSITIVE_INFINITY).entries;
-  }
-
-  /** The newest lines that fit into `maxBytes` as JSON, and at least one. `before` is that of the previous page, or null. */
-  page(before: number | null, maxBytes: number): LogPage {
     const next = Atomics.load(this.#header, 0);
     const entries: LogEntry[] = [];
-    let bytes = 0;
-    // By age, because tickets wrap.
-    for (let age = 1 + ((next - (before ?? next)) | 0); age <= RECENT_LINES; age++) {
-      const ticket = next - age;
+    for (let ticket = next - RECENT_LINES; ticket < next; ticket++) {
       const slot = ticket & (RECENT_LINES - 1);
       const stamp = (ticket + 1) | 0;
       if (stamp === 0 || Atomics.load(this.#header, 1 + 2 * slot) !== stamp) continue;
-      const length = Atomics.load(this.#header, 2 + 2 * slot);
-      bytes += length;
-      if (bytes > maxBytes && entries.length > 0)
-        return { entries: entries.reverse(), before: stamp };
       const from = slot * SLOT_BYTES;
-      const entry = entryOf(this.#slots.toString("utf8", from, from + length));
+      const to = from + Atomics.load(this.#header, 2 + 2 * slot);
+      const entry = entryOf(this.#slots.toString("utf8", from, to));
       fence();
       if (entry !== undefined && Atomics.load(this.#header, 1 + 2 * slot) === stamp)
         entries.push(entry);
     }
-    return { entries: entries.reverse(), before: null };
+    return entries;
   }
 }
 

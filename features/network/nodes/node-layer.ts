@@ -280,7 +280,6 @@ export class NodeLayer implements Nodes {
     try {
       await node?.close();
     } finally {
-      this.services.operations.close();
       this.#ports.endpoint.close();
     }
   }

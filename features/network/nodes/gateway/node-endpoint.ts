@@ -412,7 +412,7 @@ export class NodeEndpoint {
           this.rpc.onRequest(node, message[1], message[2], message[3]);
           break;
         case NodeKind.RESPONSE:
-          this.rpc.onResponse(message[1], message[2], message[3]);
+          this.rpc.onResponse(message[1], message[2], message[3], message[4]);
           break;
         default:
           this.#thread.ports.log.warn(

@@ -217,7 +217,7 @@ export class DistributedAgenda implements AgendaNodes {
     if (onProgress !== undefined) this.#followers.set(token, collectingFaults(onProgress, faults));
     signal?.addEventListener("abort", abort, { once: true });
     try {
-      const result = await results.fetch(
+      const result = results.open(
         node,
         await nodes.ask(node, "agenda.call", [call], LONGEST_ASK_MS),
       );

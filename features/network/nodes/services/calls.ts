@@ -36,7 +36,6 @@ import type {
   ShrinkResult,
 } from "../../../../base/api/services/scale-api.ts";
 import type { Hop, RecordedOperation, Trace } from "../../../../base/api/services/trace-api.ts";
-import type { LogPage } from "../../../../base/platform/logging/recent-log.ts";
 import type { Asked } from "../../../../operations/orchestrator/operation-request.ts";
 import type { Posted } from "../../../named/events/notices.ts";
 import type { KnownOperation, OperationEnd } from "../gateway/operation-records.ts";
@@ -161,8 +160,7 @@ export interface Calls {
   "inbox.comment": Mesh["inbox"]["comment"];
   "inbox.endings"(itemIds: readonly string[]): readonly InboxEnding[];
 
-  /** One page of the node's log; see `RecentLog.page`. */
-  "logs.page"(before: number | null): LogPage;
+  logs: Mesh["logs"];
 
   /** Begins a graceful stop of the node. */
   stop(): void;
@@ -177,8 +175,6 @@ export interface Calls {
   "operations.state"(id: string): IdState;
   /** Answers when the operation has ended. */
   "operations.join"(asked: Asked): OfferedResult;
-  /** The piece of an offered result that begins at the byte `from`. */
-  "operations.result"(number: number, from: number): Uint8Array;
   /** Resumes an offered result, or one of its phases. */
   "operations.resume"(number: number, phase: number | null, options: ResumeOptions): OfferedResult;
   "operations.cancel": Mesh["operations"]["cancel"];

@@ -4,7 +4,6 @@ import { MeshError } from "../../../../base/api/actor/errors.ts";
 import type { GatherResult, ResumeOptions } from "../../../../base/api/mesh/operation-api.ts";
 import { setNewest } from "../../../../base/coordination/primitives/bounded-map.ts";
 import { defined } from "../../../../base/coordination/primitives/values.ts";
-import type { Scheduler } from "../../../../base/platform/scheduler.ts";
 import { PayloadCodec } from "../../../../mailbox/values/payload.ts";
 import type { OperationResult } from "../../../../operations/orchestrator/operation-entry.ts";
 import {
@@ -14,8 +13,6 @@ import {
 } from "../../../../operations/orchestrator/plain-result.ts";
 import type { NodeClient } from "./node-client.ts";
 
-/** How long an encoded result can be fetched, ms. */
-const KEPT_MS = 30_000;
 /** Maximum results that other nodes can resume. */
 const MAX_RESUMABLE = 32;
 /** The timeout of a request that lasts as long as an operation: the longest delay that a timer accepts, ms. */
@@ -24,55 +21,28 @@ export const LONGEST_ASK_MS: number = 2 ** 31 - 1;
 /** A result that its node has encoded. */
 export interface OfferedResult {
   readonly number: number;
-  readonly bytes: number;
+  readonly bytes: Uint8Array;
 }
 
-/** Sends results to other nodes, and fetches theirs. */
+/** Encodes results for other nodes, and decodes theirs. */
 export class JoinedResults {
   readonly #nodes: NodeClient;
-  readonly #later: Scheduler;
-  readonly #offered = new Map<
-    number,
-    { readonly bytes: Uint8Array; readonly cancel: () => void }
-  >();
   readonly #resumable = new Map<number, OperationResult>();
   #count = 0;
 
-  constructor(nodes: NodeClient, later: Scheduler) {
+  constructor(nodes: NodeClient) {
     this.#nodes = nodes;
-    this.#later = later;
     nodes.handle({
-      "operations.result": (number, from) => this.#piece(number, from),
       "operations.resume": (number, phase, options) => this.#resumeHere(number, phase, options),
     });
   }
 
-  /** Encodes a result for one {@link fetch}. */
+  /** Encodes a result for {@link open}. */
   offer(result: OperationResult): OfferedResult {
     const bytes = PayloadCodec.forwarding().encodeBytes(toPlain(result));
     const number = ++this.#count;
-    const cancel = this.#later(KEPT_MS, () => this.#offered.delete(number));
-    this.#offered.set(number, { bytes, cancel });
     if ("resume" in result) setNewest(this.#resumable, number, result, MAX_RESUMABLE);
-    return { number, bytes: bytes.length };
-  }
-
-  /** Forgets the results that no node has fetched. Their timers would keep the process alive. */
-  close(): void {
-    for (const { cancel } of this.#offered.values()) cancel();
-    this.#offered.clear();
-  }
-
-  #piece(number: number, from: number): Uint8Array {
-    const offered = this.#offered.get(number);
-    if (offered === undefined)
-      throw new MeshError("MESH_NODE_SILENT", `${this.#nodes.name} no longer has the result`);
-    const to = from + this.#nodes.pieceBytes;
-    if (to >= offered.bytes.length) {
-      offered.cancel();
-      this.#offered.delete(number);
-    }
-    return offered.bytes.slice(from, to);
+    return { number, bytes };
   }
 
   async #resumeHere(
@@ -88,16 +58,10 @@ export class JoinedResults {
     throw new MeshError("MESH_NOTHING_LEFT", text);
   }
 
-  /** Rejects with MESH_NODE_SILENT. */
-  async fetch(node: string, { number, bytes }: OfferedResult): Promise<OperationResult> {
+  /** The result that `node` has offered. Its `resume` runs there. */
+  open(node: string, { number, bytes }: OfferedResult): OperationResult {
     const key = this.#nodes.joined.others.get(node);
-    const all = new Uint8Array(bytes);
-    for (let from = 0; from < bytes;) {
-      const piece = await this.#nodes.ask(node, "operations.result", [number, from]);
-      all.set(piece, from);
-      from += piece.length;
-    }
-    const plain = new PayloadCodec().decodeBytes(all) as PlainResult;
+    const plain = new PayloadCodec().decodeBytes(bytes) as PlainResult;
     return fromPlain(plain, null, async (phase, { signal, at, timeoutMs } = {}) => {
       signal?.throwIfAborted();
       // The node's next process numbers its results from the start.
@@ -112,10 +76,10 @@ export class JoinedResults {
       signal?.addEventListener("abort", cancel, { once: true });
       try {
         const args = [number, phase, defined({ at, timeoutMs })] as const;
-        return (await this.fetch(
+        return this.open(
           node,
           await this.#nodes.ask(node, "operations.resume", [...args], LONGEST_ASK_MS),
-        )) as GatherResult;
+        ) as GatherResult;
       } catch (error) {
         throw signal?.aborted && (error as MeshError).code === "MESH_CANCELLED"
           ? signal.reason

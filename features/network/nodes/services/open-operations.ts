@@ -62,10 +62,10 @@ export class DistributedOpenOperations implements Operations, OtherNodes {
   readonly #recent = new Map<string, { readonly entry: OperationEntry; readonly endMs: number }>();
 
   constructor(ports: OpenOperationPorts) {
-    const { nodes, local, clock, later } = ports;
+    const { nodes, local, clock } = ports;
     this.#ports = ports;
     this.ended = new EndedOperations(nodes, () => wallNowMs(clock));
-    this.#results = new JoinedResults(nodes, later);
+    this.#results = new JoinedResults(nodes);
     this.agenda = new DistributedAgenda({ ...ports, results: this.#results, operations: this });
     const isWaiting = (id: string): boolean =>
       this.agenda.recordsOf(id).some(({ phase }) => phase === "waiting");
@@ -75,11 +75,6 @@ export class DistributedOpenOperations implements Operations, OtherNodes {
       "operations.cancel": (id) => this.#cancelHere(id),
     });
     local.operations.otherNodes = this;
-  }
-
-  /** Call when this node has left the mesh. */
-  close(): void {
-    this.#results.close();
   }
 
   list(): readonly OpenOperation[] {
@@ -223,7 +218,7 @@ export class DistributedOpenOperations implements Operations, OtherNodes {
       try {
         if (node === nodes.name) return await this.#resultOf(asked);
         const offered = await nodes.ask(node, "operations.join", [asked], LONGEST_ASK_MS);
-        return await this.#results.fetch(node, offered);
+        return this.#results.open(node, offered);
       } catch (error) {
         if (node === nodes.name || !hasMoved(error)) throw error;
       }

@@ -134,6 +134,7 @@ export type NodeMessage =
       id: number,
       error: readonly [code: string, text: string] | null,
       value: Uint8Array | null,
+      totalBytes: number,
     ]
   | readonly [tag: typeof NodeKind.DIVERGED, agent: number, state: Uint8Array]
   | readonly [
