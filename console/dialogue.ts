@@ -230,6 +230,8 @@ export class Dialogue {
     const { role, condition } = question;
     if (condition !== undefined)
       return (await this.#show({ command: find, args: { kind: role, where: condition } })).exitCode;
+    // "Them" would now mean the agents that were not found.
+    this.#interpreter.referents.clear();
     print(
       `I cannot read that condition. Write it for \`find\`, as in \`find ${role} FIELD=VALUE FIELD>NUMBER\`.`,
     );

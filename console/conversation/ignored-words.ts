@@ -4,8 +4,15 @@ import { hasContent, type Span, wordsIn } from "./plain-words.ts";
 /** Whether a shortened sentence has the meaning of the whole one. */
 export type MeansTheSame = (shortened: string) => boolean;
 
-/** The first ignored word after the sentence's verb. It may be the name of a target, as in "inspect Mark". */
+/** Words that point to the last target. */
+const POINTING = /\b(?:this|that|these|those|its|their|the (?:agents?|cluster|sector))\b/i;
+
+/**
+ * The first ignored word after the sentence's verb. It may be the name of a target, as in "inspect Mark", unless the sentence
+ * points to its target, as "reassign their tasks" does.
+ */
 export function ignoredName(sentence: string, meansTheSame: MeansTheSame): string | undefined {
+  if (POINTING.test(sentence)) return undefined;
   return firstIgnored(sentence, wordsIn(sentence).filter(hasContent).slice(1), meansTheSame);
 }
 

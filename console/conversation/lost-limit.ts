@@ -69,12 +69,15 @@ function possibleLimits(
   meaning: Understanding,
 ): readonly Span[] {
   const target = targetOf(meaning.arguments);
-  const isForMesh = target === "all" && !WHOLE_MESH.test(sentence);
+  // "All of them" is the whole mesh only if nothing else has been mentioned.
+  const isForMesh =
+    target === "all" && !(WHOLE_MESH.test(sentence) && interpreter.referents.isEmpty);
   const isLimit = (clause: string, at: number): boolean =>
     (at > 0 && isAfterthought(clause)) ||
     (interpreter.roles.includes(target) && isLocation(clause));
   const limitsIn = (clause: string): readonly Span[] => [
     ...keysIn(clause),
+    ...wordsIn(clause).filter(({ text }) => interpreter.standIns.namesCluster(text)),
     ...(isSweeping(meaning) ? descriptionsIn(clause, interpreter.roles) : []),
     ...(isSweeping(meaning) && isForMesh ? pronounsIn(clause) : []),
   ];
@@ -92,13 +95,14 @@ function possibleLimits(
   });
 }
 
-/** Whether a clause alone gives this command for this target. */
+/** Whether a clause alone gives this command for this target, for which it may say "it". */
 function isRequestFor(interpreter: Interpreter, clause: string, meaning: Understanding): boolean {
-  return interpreter
-    .meaningsOf(clause)
+  const target = targetOf(meaning.arguments);
+  const named = clause.replace(/\bit\b/i, () => interpreter.standIns.of(target));
+  return [...new Set([clause, named])]
+    .flatMap((said) => interpreter.meaningsOf(said))
     .some(
-      ({ command, arguments: args }) =>
-        command === meaning.command && targetOf(args) === targetOf(meaning.arguments),
+      ({ command, arguments: args }) => command === meaning.command && targetOf(args) === target,
     );
 }
 
@@ -110,20 +114,20 @@ function limitOfRoles(
 ): string | undefined {
   const { roles, standIns, referents } = interpreter;
   const targets = meanings.filter(isSweeping).map(({ arguments: args }) => targetOf(args));
-  const whole = roles.filter((role) => targets.includes(role));
+  // No place can limit a role or a group of which the tree has only one.
+  const whole = roles.filter((role) => targets.includes(role) && !standIns.isUnique(role));
   if (whole.length === 0) return undefined;
   const said = withoutTexts(sentence, meanings);
-  const several = whole.filter((role) => !standIns.isUnique(role));
   const words = wordsIn(said.replaceAll(/'s\b/g, "")).filter(
     (word) => roleNamed(word, whole) === undefined,
   );
   const limit =
-    pickedFrom(said, several) ?? words.find((word) => namesPlace(interpreter, word))?.text;
+    pickedFrom(said, whole) ?? words.find((word) => namesPlace(interpreter, word))?.text;
   if (limit !== undefined || WHOLE_MESH.test(said)) return limit;
   // Without "all", "the sensors" may be those of the last place, or of one that the tree knows by another name.
   const { place, agents } = referents;
   if (agents.length > 0 || (place !== undefined && !whole.includes(place)))
-    return wordsIn(said).find((word) => roleNamed(word, several) !== undefined)?.text;
+    return wordsIn(said).find((word) => roleNamed(word, whole) !== undefined)?.text;
   return clausesOf(said)
     .map((clause) => wordsIn(clause).find(hasContent))
     .find((first) => first && !roleNamed(first, whole) && hasStrangeWord(first.text))?.text;

@@ -2,6 +2,7 @@
 import type { RoleMatch } from "../../base/api/mesh/role-queries.ts";
 import { isRecord } from "../../base/coordination/primitives/values.ts";
 import { isIncidentReport } from "../catalog/observe/incident-command.ts";
+import type { WhyReport } from "../catalog/observe/why-command.ts";
 import { targetOf } from "../command/blast-radius.ts";
 import type { Call } from "../command/method-call.ts";
 import type { Concern } from "../reports/concerns.ts";
@@ -30,6 +31,11 @@ export class Referents {
     this.#isTreeName = isTreeName;
   }
 
+  /** Whether no place and no agent has been mentioned. */
+  get isEmpty(): boolean {
+    return this.place === undefined && this.agents.length === 0;
+  }
+
   /** Remembers the place and the agents that a command's result is about. */
   noteResult(call: Call, data: unknown): void {
     const suspects = suspectsIn(call, data);
@@ -39,6 +45,9 @@ export class Referents {
       const { matches } = data as { readonly matches: readonly RoleMatch[] };
       this.#noteAgents(matches.map(({ address }) => address));
       this.place = undefined;
+    } else if (call.command.name === "why" && call.args.agents === undefined) {
+      const stuck = (data as WhyReport).agents.map(({ address }) => address);
+      if (stuck.length > 0) this.noteNamed({ agents: stuck });
     } else if (suspects !== undefined) {
       this.place = call.args.target === undefined ? undefined : (data as PlaceReport).target;
       this.#noteAgents(suspects.map(({ address }) => address));

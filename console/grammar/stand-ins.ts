@@ -35,6 +35,8 @@ export class StandIns {
   readonly #tree: TreeWords;
   /** The names that have a stand-in, in the order of their sectors. */
   #names: string[] = [];
+  /** By name: the ordinary words that the sentence last had for it, such as "the lamps". A message keeps those. */
+  readonly #spoken = new Map<string, string>();
 
   /** `kinds` are the names of the mesh's kinds, `services` those of its services, and `tree` those in its tree. */
   constructor(kinds: readonly string[], services: readonly string[] = [], tree?: KnownTree) {
@@ -75,6 +77,14 @@ export class StandIns {
     return this.#tree.hasName(text);
   }
 
+  /** Whether a word is the name of one cluster, or its key. */
+  namesCluster(word: string): boolean {
+    return (
+      this.#tree.clusterOfKey(word) !== undefined ||
+      (this.#tree.hasName(word) && this.#tree.extentOf(word) === "cluster")
+    );
+  }
+
   /** Call it when the members of the tree have changed. */
   noteMembersChanged(): void {
     this.#tree.forgetSpellings();
@@ -83,6 +93,7 @@ export class StandIns {
   /** Forgets all stand-ins. Call it between sentences. */
   clear(): void {
     this.#names = [];
+    this.#spoken.clear();
   }
 
   /** The sentence with stand-ins in place of its names. */
@@ -97,7 +108,10 @@ export class StandIns {
 
   /** Like {@link hide}, also for names of the tree that may be ordinary words. */
   hideAll(sentence: string): string {
-    return this.#tree.withPossibleNames(this.hide(sentence), (name) => this.of(name));
+    return this.#tree.withPossibleNames(this.hide(sentence), (name, words) => {
+      this.#spoken.set(name, words);
+      return this.of(name);
+    });
   }
 
   /** The name of the only service that has this key. */
@@ -113,7 +127,7 @@ export class StandIns {
       name,
       Array.isArray(value) ? value.map((item) => this.#revealed(item)) : this.#revealed(value),
     ]);
-    const nearest = meaning.nearest.map((line) => this.#revealed(line));
+    const nearest = meaning.nearest.map((line) => this.#withNames(line, false));
     return { ...meaning, arguments: Object.fromEntries(args), nearest };
   }
 
@@ -152,10 +166,14 @@ export class StandIns {
   }
 
   #revealed<Value>(value: Value): Value | string {
-    if (typeof value !== "string") return value;
-    return value.replaceAll(STAND_IN, (standIn) => {
+    return typeof value === "string" ? this.#withNames(value, value.includes(" ")) : value;
+  }
+
+  #withNames(text: string, isFreeText: boolean): string {
+    return text.replaceAll(STAND_IN, (standIn) => {
       const sector = Number.parseInt(standIn.slice("sector-".length), 10);
-      return this.#names[sector - FIRST_SECTOR] ?? standIn;
+      const name = this.#names[sector - FIRST_SECTOR] ?? standIn;
+      return isFreeText ? (this.#spoken.get(name) ?? name) : name;
     });
   }
 }

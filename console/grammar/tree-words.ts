@@ -5,10 +5,15 @@ import { agentNamesIn, type KnownTree, livePartsOf } from "../dashboard/tree-nam
 /** What a name stands for: one agent, one cluster, or the agents of a role or of a group with several clusters. */
 export type Extent = "agent" | "cluster" | "several";
 
+/** Gives the text that replaces a name, for which the sentence has these `words`. */
+type Replace = (name: string, words: string) => string;
+
 /** A name is not part of a longer word, an address or a quotation. */
 const BEFORE = String.raw`(?<![\w/:"'-])`;
 /** The end of a child's path, without the full stop of a sentence. */
 export const CHILD_NAME: string = String.raw`/[^\s/:,;?!"']*[^\s/:,;?!"'.]`;
+/** A word that may be a cluster's key, such as `oslo`. Shorter keys are too often ordinary words. */
+const KEY = new RegExp(String.raw`${BEFORE}[a-z][\w-]{2,}(?![\w/:"-])`, "gi");
 const ARTICLES = "(?:(?:the|my|our|all) )*";
 
 /** The words of one tree. Names are matched in any case, and replaced in the tree's own spelling. */
@@ -80,17 +85,28 @@ export class TreeWords {
     return sentence.replaceAll(this.#certain, (word) => replace(this.#fullName(word) ?? word));
   }
 
+  /** The only cluster that has this word as its key: `site-oslo` for "Oslo". */
+  clusterOfKey(word: string): string | undefined {
+    const names = this.#tree.parts.flatMap((part) => this.#fullName(`${part}-${word}`) ?? []);
+    const clusters = names.filter((name) => !name.includes("/"));
+    return clusters.length === 1 && word.search(KEY) === 0 ? clusters[0] : undefined;
+  }
+
   /** Replaces the words that may be names. */
-  withPossibleNames(sentence: string, replace: (name: string) => string): string {
+  withPossibleNames(sentence: string, replace: Replace): string {
+    return this.#withParts(sentence, replace).replaceAll(KEY, (word) => {
+      const cluster = this.clusterOfKey(word);
+      return cluster === undefined ? word : replace(cluster, word);
+    });
+  }
+
+  #withParts(sentence: string, replace: Replace): string {
     return sentence.replaceAll(this.#possible, (words, part: string, next = "") => {
       const one = next === "" ? undefined : this.#fullName(`${part}-${next.slice(1)}`);
-      if (one !== undefined) return replace(one);
+      if (one !== undefined) return replace(one, words);
       if (next.startsWith("-")) return words;
-      return (
-        replace(
-          this.#tree.parts.find((name) => name.toLowerCase() === part.toLowerCase()) ?? part,
-        ) + next
-      );
+      const name = this.#tree.parts.find((each) => each.toLowerCase() === part.toLowerCase());
+      return replace(name ?? part, words.slice(0, words.length - next.length)) + next;
     });
   }
 

@@ -18,7 +18,7 @@ import type { Guess } from "./classifier.ts";
 import { type Call, COMPARING, callOf } from "./lines.ts";
 import { hintsAtScope, isCancelled, isNoneOf, isOnlyTime, mayForbid } from "./negation-guard.ts";
 import { Reader } from "./reader.ts";
-import { LONGEST, type Token, tidied } from "./tokens.ts";
+import { LONGEST, type Token, textOf, tidied } from "./tokens.ts";
 
 /** The interpretation of a sentence. */
 export interface Understanding {
@@ -248,6 +248,9 @@ export function topicOf(sentence: string): string | undefined {
 }
 
 const LOCATING = /^(?:in|of|at|on|from|within|inside)$/;
+/** After a place, these words make it the subject of a remark: "restart sector 1, sector 2 is fine". */
+const STATING =
+  /^(?:is|are|was|were|has|have|had|do|does|did|can|will|must|(?:keep|look|seem|need|want|hang|fail|lag)s?|went|got|\w+ed)$/;
 
 /** Splits a change that names several places into one command per place; empty if the sentence is not such a change. */
 export function understandEach(
@@ -261,12 +264,15 @@ export function understandEach(
   if (places.length < 2) return [];
   const isJoint = ({ word, from }: Token): boolean =>
     /^(?:and|,)$/.test(word) && from >= places[0].from && from <= places[places.length - 1].from;
-  // In "the agents of cluster 1 in sector 2", one place narrows the other.
+  // In "the agents of cluster 1 in sector 2" and "the office printer", one place narrows the other.
   const isNarrowed = places.slice(1).some((place, at) => {
     const between = tokens.slice(tokens.indexOf(places[at]) + 1, tokens.indexOf(place));
-    return !between.some(isJoint) && between.some(({ word }) => LOCATING.test(word));
+    const isWithin =
+      place.noun !== places[at].noun || between.some(({ word }) => LOCATING.test(word));
+    return isWithin && !between.some(isJoint);
   });
-  if (isNarrowed) return [];
+  const isRange = /\b[ASW] (?:to|through|until|-) [ASW]\b/.test(textOf(tokens));
+  if (isNarrowed || isRange || hasRemarkOnPlace(tokens, places)) return [];
   const each = places.map((place) => {
     const others = tokens.filter(
       (token) => token === place || !(places.includes(token) || isJoint(token)),
@@ -275,6 +281,22 @@ export function understandEach(
   });
   const isOne = each.every((one) => one?.changes === true && one.command === each[0]?.command);
   return isOne ? (each as readonly Understanding[]) : [];
+}
+
+/**
+ * Whether the sentence says something about some of its places, which are then no targets. It may say that about all of them:
+ * "sector 1 and sector 2 are down, restart them".
+ */
+function hasRemarkOnPlace(tokens: readonly Token[], places: readonly Token[]): boolean {
+  const subjects = places.filter((place) =>
+    STATING.test(tokens[tokens.indexOf(place) + 1]?.word ?? ""),
+  );
+  if (subjects.length === 0) return false;
+  const last = tokens.indexOf(places[places.length - 1]);
+  const isAboutAll =
+    tokens.slice(last).some(({ word }) => /^(?:them|both)$/.test(word)) &&
+    subjects.every((subject) => subject === tokens[last]);
+  return !isAboutAll;
 }
 
 /** The command of a method call, `mesh.thaw("sector-7")`. A call that cannot be read whole is not understood. */
