@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect, onTestFinished } from "vitest";
-import { createMesh } from "../../dist/index.js";
+import { createMesh, type Mesh } from "../../dist/index.js";
 import { Cable } from "../support/cable.ts";
 import { until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
@@ -14,7 +14,13 @@ const test = testWith("postgresql", "nats-server");
 const PATIENCE_MS = 60_000;
 const ROOMS = [1, 2].map((room) => `room-${room}`);
 
-test("a tell that a stored one has overtaken is a dead letter, and a later one arrives", async () => {
+const TELLS = [{ level: 100 }, { level: 0, durable: true }, { level: 50 }];
+
+/**
+ * Has `send` tell a busy dimmer {@link TELLS}, and cuts its node off until a takeover. Returns the levels that the dimmer
+ * has then got, and the messages that are overtaken.
+ */
+async function levelsAfterTakeover(send: (node: Mesh, room: string) => unknown) {
   const postgres = await PostgresServer.start({ durable: false });
   onTestFinished(() => postgres.stop());
   await using nats = await NatsServer.start(["-js=false"]);
@@ -42,16 +48,35 @@ test("a tell that a stored one has overtaken is a dead letter, and a later one a
   const [room] = roomsOn(two, "two");
 
   two.tell(`${room}/dimmer`, { waits: true }, { volatile: true });
-  const tells = [{ level: 100 }, { level: 0, durable: true }, { level: 50 }];
-  await two.ask(`${room}/panel`, tells, { timeoutMs: PATIENCE_MS });
+  await send(two, room);
   await pause(500);
   await until("the copy", () => two.status().nodes.copied, PATIENCE_MS);
   cable.cut();
   await until("the takeover", () => levels.length > 0, PATIENCE_MS);
   cable.reconnect();
-  await until("the last level", () => levels.includes(50), PATIENCE_MS);
+  const overtaken = () =>
+    two.deadLetters
+      .list()
+      .filter(({ reason }) => reason === "overtaken")
+      .map(({ message }) => message);
+  const isLastDone = () => levels.includes(50) || overtaken().some(({ level }) => level === 50);
+  await until("the last level", isLastDone, PATIENCE_MS);
+  return { levels, overtaken: new Set(overtaken()) };
+}
 
-  expect(levels).toEqual([0, 50]);
-  const letters = two.deadLetters.list().filter(({ reason }) => reason === "overtaken");
-  expect(letters.map(({ message }) => message)).toEqual([{ level: 100 }]);
+test("a tell that a stored one has overtaken is a dead letter, and a later one arrives", async () => {
+  const result = await levelsAfterTakeover((node, room) => {
+    for (const { level, durable } of TELLS) node.tell(`${room}/dimmer`, { level }, { durable });
+  });
+  expect(result).toEqual({
+    levels: [0, 50],
+    overtaken: new Set([{ waits: true }, { level: 100 }]),
+  });
+}, 600_000);
+
+test("all plain tells of a sender that was taken over are dead letters", async () => {
+  const result = await levelsAfterTakeover((node, room) =>
+    node.ask(`${room}/panel`, TELLS, { timeoutMs: PATIENCE_MS }),
+  );
+  expect(result).toEqual({ levels: [0], overtaken: new Set([{ level: 100 }, { level: 50 }]) });
 }, 600_000);

@@ -1,7 +1,7 @@
 // The order of tells when their sender or their receiver moves while earlier ones wait. In virtual time.
 import { expect, test } from "vitest";
 import { DEFAULT_BOUNDS } from "../../mailbox/overflow.ts";
-import { kill, stop, tell, threeNodes } from "../support/three-nodes.ts";
+import { kill, servicesOf, stop, tell, threeNodes } from "../support/three-nodes.ts";
 
 const DURABLE = { durable: true };
 /** A node has at most 32 tells on their way to one agent, and queues the others on their worker. */
@@ -173,4 +173,72 @@ test("plain and durable tells stay in order when their receiver moves while thei
   speak();
   await pass(15_000);
   expect(heard).toEqual([1, 2, 3, 4, 5]);
+});
+
+const cutOff = (hosts): void => hosts[1].line.cut();
+const lettersOf = (node) => servicesOf(node).deadLetters;
+
+test("the tells of a cut-off sender that was taken over are dead letters, and can be replayed", async () => {
+  const { hosts, heard, pass, resume } = await afterBurst(10, { before: cutOff });
+  resume();
+  tell(hosts[1], 0, "from the app");
+  await pass(3000);
+  expect(heard).toEqual([10]);
+  hosts[1].line.reconnect();
+  await pass(4000);
+  expect(heard.splice(0)).toEqual([10, "from the app"]);
+  const letters = lettersOf(hosts[1])
+    .list({ limit: 20 })
+    .toSorted((a, b) => a.id - b.id);
+  expect(letters.map(({ reason }) => reason)).toEqual(Array(10).fill("overtaken"));
+  for (const { id } of letters) void lettersOf(hosts[1]).replay(id);
+  await pass(1000);
+  expect(runsOf(heard)).toEqual([[0, 9]]);
+});
+
+test.each(BACKLOGS)(
+  "a sender that was taken over has %s counted as dead letters",
+  async (_, count, options) => {
+    const { hosts, heard, pass, resume } = await afterBurst(count, { options, before: cutOff });
+    resume();
+    await pass(3000);
+    hosts[1].line.reconnect();
+    await pass(4000);
+    expect(runsOf(heard)).toEqual([[count, count]]);
+    expect(lettersOf(hosts[1]).summary().total).toMatchObject({ overtaken: count });
+  },
+);
+
+test("a sender's tells are dead letters if its last node is cut off during the move", async () => {
+  const { hosts, heard, pass, resume } = await afterBurst(10, {
+    before: (all) => void silence(all[1]),
+  });
+  resume();
+  handOver(hosts[1]);
+  await pass(1000);
+  cutOff(hosts);
+  await pass(3000);
+  delete hosts[1].line.publish;
+  hosts[1].line.reconnect();
+  await pass(4000);
+  expect(heard).toEqual([10]);
+  expect(lettersOf(hosts[1]).summary().total).toMatchObject({ overtaken: 10 });
+});
+
+test("a sender's tells arrive in order if its node is declared dead, and takes its sector back", async () => {
+  const { hosts, heard, pass, resume } = await afterBurst(10, { before: cutOff });
+  resume();
+  // The others declare the node dead, and cannot claim its sector.
+  for (const { line } of [hosts[0], hosts[2]]) {
+    const write = line.write.bind(line);
+    line.write = async (request) =>
+      "epoch" in request.value ? { ok: false, why: "conflict" } : write(request);
+  }
+  const { key } = hosts[1].member;
+  await pass(3000);
+  hosts[1].line.reconnect();
+  await pass(4000);
+  expect(hosts[1].member.key).not.toBe(key);
+  expect(runsOf(heard)).toEqual([[0, 10]]);
+  expect(lettersOf(hosts[1]).list({ limit: 20 })).toEqual([]);
 });

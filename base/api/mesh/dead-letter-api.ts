@@ -25,7 +25,7 @@ export type DeadLetterReason =
   | "uncertain"
   /** Its turn threw or was cut short by a restart, a stop or a `kill`. A stored state has none of its changes, unless its `later` has failed. */
   | "failed"
-  /** It waited on a node that was cut off, and a later, stored message of its sender, or its sender's `terminated`, did not wait for it. */
+  /** It waited on a node that was cut off, while its sender moved on to another node, or a later, stored message of its sender did not wait for it. */
   | "overtaken"
   /**
    * A listener of `ctx.emit` has refused an event, has failed on it for 24 hours, or was removed. `target` is the event's agent,

@@ -286,6 +286,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
       );
       endpoint.operations.onDeclaredDead();
       moves.onDeclaredDead();
+      endpoint.departedSends.onDeclaredDead();
       peers.dropAll();
       return;
     }

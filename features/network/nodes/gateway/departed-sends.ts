@@ -89,6 +89,14 @@ export class DepartedSends {
       });
   }
 
+  /** The sectors' next nodes have stopped waiting for this one, because its lease has ended. */
+  onDeclaredDead(): void {
+    const { lostSenders } = this.#ports.gateway;
+    for (const flush of this.#open.values())
+      if (this.#isWanted(flush) && !lostSenders.isUndecided(flush.sector))
+        lostSenders.overtake(flush.sector);
+  }
+
   /** Ends all waits, because this node has left. */
   close(): void {
     this.#isClosed = true;
@@ -163,6 +171,7 @@ export class DepartedSends {
   /** By id: the nodes to which the sector's held messages have been sent. Undefined while one is still to be sent. */
   #destinationsOf(sector: number): Map<number, string> | undefined {
     const { thread, gateway } = this.#ports;
+    if (gateway.lostSenders.isUndecided(sector)) return undefined;
     const { topology, custody } = thread.view;
     const isOfSector = ({ slot }: Held): boolean =>
       fixedSectorOf(topology, custody.sourceOf(slot)) === sector;

@@ -32,6 +32,7 @@ import { HeldMessages } from "./held-messages.ts";
 import { type DurableName, durableNameAt, InboundDurable } from "./inbound-durable.ts";
 import { InboundMessages } from "./inbound-messages.ts";
 import { LaneQueue } from "./lane-queue.ts";
+import { LostSenders } from "./lost-senders.ts";
 import { messageReturns, PROMISED, type Returned } from "./message-returns.ts";
 import { messageWriter, type WriteMessage } from "./message-writer.ts";
 import { NodeQueues } from "./node-queues.ts";
@@ -91,6 +92,7 @@ export class NodeGateway implements Gateway {
   readonly #lanes: LaneQueue;
   readonly deliveries: DeliveryWaits = new DeliveryWaits((id) => this.#isUnconfirmed(id));
   readonly reports: DeliveryReports;
+  readonly lostSenders: LostSenders;
   readonly inbound: InboundMessages;
   readonly departures: OutboundOverflow;
   /** Accepts and deduplicates durable messages from other nodes; undefined without a journal. */
@@ -135,13 +137,9 @@ export class NodeGateway implements Gateway {
       journal && new AwaitingJournal(thread, journal, ports.isCopied, (id) => this.#written(id));
     this.#copyRules = new CopyRules(parts, this.#unwritten, ports.losses);
     this.#obsolete = new ObsoleteMessages(parts, this.#held, this.#copyRules);
-    this.reports = new DeliveryReports({
-      thread,
-      held: this.#held,
-      map,
-      answers: this.#answers,
-      route: (held) => this.#route(held),
-    });
+    const routing = { thread, held: this.#held, route: (held: Held): void => this.#route(held) };
+    this.reports = new DeliveryReports({ ...routing, map, answers: this.#answers });
+    this.lostSenders = new LostSenders(routing);
     const { durable } = this;
     this.#returnHome = messageReturns(parts, durable);
     this.inbound = new InboundMessages({
@@ -246,7 +244,7 @@ export class NodeGateway implements Gateway {
   /** Routes a held message to its sector's node or local thread. It waits if the sector has no host. */
   #route(held: Held): void {
     held.isReturned = false;
-    if (held.isUnwritten) return;
+    if (held.isUnwritten || this.lostSenders.intercepts(held)) return;
     if (this.#map.isHere(held.sector)) {
       held.node = undefined;
       const { id } = held;
@@ -415,6 +413,7 @@ export class NodeGateway implements Gateway {
    */
   onSectorLost(sector: number): void {
     this.#obsolete.onSectorLost(sector);
+    this.lostSenders.onLost(sector, this.#map.hostOf(sector).epoch);
   }
 
   /** Whether another node has taken the sector of the agent in a row. */

@@ -159,6 +159,7 @@ export class SectorMigration {
   ): Promise<void> {
     const { map, rows, gateway, thread } = this.#ports;
     map.setHost(sector, { node: undefined, epoch });
+    gateway.lostSenders.onBack(sector, epoch);
     map.placeLeads(sector, true);
     gateway.inbound.early.arriving.add(sector);
     const learned = gateway.durable?.learn(sector, past.finished);
@@ -296,6 +297,7 @@ export class SectorMigration {
     const before = map.hostOf(sector);
     map.setHost(sector, host);
     if (map.isHere(sector)) return;
+    gateway.lostSenders.onElsewhere(sector, host.epoch);
     // The sector has not come here after all, so its early messages go back to their senders.
     gateway.inbound.early.arriving.delete(sector);
     for (const { deliver } of gateway.inbound.takeEarly(sector)) deliver();
