@@ -1,7 +1,7 @@
 /** Commands about agents: inspect, agents, restart, kill. */
 
 import { InvalidOptionError, MeshError } from "../../base/api/actor/errors.ts";
-import type { AgentListFilter } from "../../base/api/mesh/inspection-api.ts";
+import type { ListedAgent } from "../../base/api/mesh/inspection-api.ts";
 import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import { kindOfName } from "../../base/api/named/name.ts";
 import { defined } from "../../base/coordination/primitives/values.ts";
@@ -18,7 +18,7 @@ import { choice, text } from "../command/values.ts";
 import { freezeFinder, freezesOf } from "../reports/barriers.ts";
 import { describeFailedStarts } from "../reports/failed-starts.ts";
 import { type InspectionReport, renderInspection } from "../reports/inspection.ts";
-import { renderSilence, silenceOfListing } from "../reports/silent-nodes.ts";
+import { renderSilence, type Silence, silenceOfListing } from "../reports/silent-nodes.ts";
 import { renderSkipped } from "../reports/skipped-agents.ts";
 import { withRestartsColumn } from "../reports/top-frame.ts";
 import { usageError } from "../terminal/exit.ts";
@@ -126,7 +126,7 @@ export const agentsCommand: MeshCommand = meshCommand({
     const { class: word, state, capability, within, slow, worst, restarts, remote, limit } = args;
     if (args.stored === true) return storedPage(mesh, within as string, args.after, limit ?? 100);
     const filter = defined({ class: CLASS_OF_WORD.get(word ?? ""), state, capability, within });
-    const rows = await listedRows(mesh, {
+    const rows = await mesh.listAgents({
       ...filter,
       // By restarts, a child counts in its ancestor's row.
       children: restarts !== true,
@@ -135,8 +135,9 @@ export const agentsCommand: MeshCommand = meshCommand({
       ...((args.down || args.failing) && { worst: true }),
       limit: limit ?? 100,
     });
-    if (args.down) return rows.filter(isDown);
-    return args.failing ? rows.filter((row) => isDown(row) || hasFailedRecently(row)) : rows;
+    const isWanted = (row: ListedRow): boolean =>
+      args.down ? isDown(row) : !args.failing || isDown(row) || hasFailedRecently(row);
+    return listedRows(mesh, rows.filter(isWanted), silenceOfListing(mesh, rows));
   },
   render: (data, style) => {
     if (!("names" in data)) {
@@ -164,12 +165,10 @@ function hasFailedRecently({ isFailing, lastError }: ListedRow): boolean {
 }
 
 /**
- * The result is an array, so each row says which nodes are left out. Without a row to say so, it rejects with
+ * The result is an array, so each row says which nodes are left out. Without a row to say so, it throws
  * MESH_NODE_SILENT instead of reporting that no agent matches.
  */
-async function listedRows(mesh: Mesh, filter: AgentListFilter): Promise<readonly ListedRow[]> {
-  const rows = await mesh.listAgents(filter);
-  const silence = silenceOfListing(mesh, rows);
+function listedRows(mesh: Mesh, rows: readonly ListedAgent[], silence: Silence): ListedRow[] {
   if (rows.length === 0 && silence.silent !== undefined)
     throw new MeshError(
       "MESH_NODE_SILENT",

@@ -1,6 +1,6 @@
 /** Lets every command take every name of an agent. */
 
-import { UnknownActorError } from "../../base/api/actor/errors.ts";
+import { MeshError, UnknownActorError } from "../../base/api/actor/errors.ts";
 import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import { attempt } from "../../base/coordination/primitives/values.ts";
 import { codeOf, usageError } from "../terminal/exit.ts";
@@ -53,9 +53,10 @@ export async function withResolvedNames<Data>(
     const words = Object.values(names).flat();
     const word = words.find((each) => isRefusalOf(error, each)) as string | undefined;
     if (word === undefined) throw error;
-    const agents = await agentsWithKey(mesh, word);
+    const { agents, silent } = await agentsWithKey(mesh, word);
     if (agents.length > 0) {
-      const expected = `a full name. This one is unknown, but it is the key of ${listed(agents)}`;
+      const partial = silent === undefined ? "" : `, and maybe of others: ${silent.join("; ")}`;
+      const expected = `a full name. This one is unknown, but it is the key of ${listed(agents)}${partial}`;
       throw new UnknownActorError(word, expected);
     }
     await refuseExport(mesh, command, word);
@@ -75,12 +76,20 @@ function listed(agents: readonly string[]): string {
   return agents.slice(0, MAX_LISTED).map(shownAddress).join(", ") + more;
 }
 
-/** The addresses of the children that run the export `word`; none if it is no export. */
+/**
+ * The addresses of the children that run the export `word`; none if it is no export. Rejects with MESH_NODE_SILENT if a
+ * node has not listed its children.
+ */
 export async function childrenOfExport(mesh: Mesh, word: string): Promise<string[]> {
   const isKind = mesh.named?.kinds.some(({ name }) => name === word);
   if (/[/:-]/.test(word) || isKind || attempt(() => mesh.select(word)) !== undefined) return [];
   try {
     const rows = await mesh.listAgents({ within: word, limit: Number.MAX_SAFE_INTEGER });
+    if (rows.silent !== undefined)
+      throw new MeshError(
+        "MESH_NODE_SILENT",
+        `the children that run ${word} cannot be listed, because ${rows.silent.join("; ")}; try again`,
+      );
     return rows.flatMap(({ agentId, childOf }) => (childOf === undefined ? [] : agentId));
   } catch (error) {
     if (isRefusalOf(error, word)) return [];
@@ -97,10 +106,16 @@ function isRefusalOf(error: unknown, word: unknown): boolean {
   );
 }
 
+interface AgentsWithKey {
+  readonly agents: readonly string[];
+  /** Why the list may be partial. */
+  readonly silent?: readonly string[] | undefined;
+}
+
 /** The agents of the tree, the children and the named agents, also stored ones, that have this key. */
-async function agentsWithKey(mesh: Mesh, key: string): Promise<string[]> {
+async function agentsWithKey(mesh: Mesh, key: string): Promise<AgentsWithKey> {
   const { tree } = mesh.topology;
-  if (tree?.parts.includes(key)) return [];
+  if (tree?.parts.includes(key)) return { agents: [] };
   const rows = await mesh.listAgents({ children: true, limit: Number.MAX_SAFE_INTEGER });
   const ownNames = new Set(tree?.parts.map((part) => `${part}-${key}`));
   const placed = rows.flatMap(({ agentId, childOf }) => {
@@ -111,5 +126,6 @@ async function agentsWithKey(mesh: Mesh, key: string): Promise<string[]> {
   const clusters = [...ownNames].filter((name) => tree?.clusterNamed.has(name));
   const names = (mesh.named?.kinds ?? []).map(({ name }) => `${name}:${key}`);
   const found = await Promise.allSettled(names.map((name) => mesh.why(name)));
-  return [...clusters, ...placed, ...names.filter((_, nth) => found[nth].status === "fulfilled")];
+  const named = names.filter((_, nth) => found[nth].status === "fulfilled");
+  return { agents: [...clusters, ...placed, ...named], silent: rows.silent };
 }

@@ -22,7 +22,7 @@ export interface OperationsMet {
 export interface BlastRadius extends OperationsMet {
   readonly dryRun: true;
   readonly command: string;
-  /** Number of agents affected, and the total in the mesh. */
+  /** Number of agents affected, and the total in the mesh, which includes the children if a child is affected. */
   readonly agents: { readonly touched: number; readonly total: number };
   /** Some of the affected agents, or of the candidates for a sample. */
   readonly examples: readonly string[];
@@ -76,9 +76,13 @@ export function workersOf(
 
 /** Computes a dry run from shared memory only. `touched` is null if the command changes only a record or a setting. */
 export function blastRadius(mesh: Mesh, command: string, touched: Touched): BlastRadius {
-  const { agents, messages, workers, nodes } = mesh.status();
-  const { total } = agents;
+  const { agents, children, messages, workers, nodes } = mesh.status();
   const { from, most, recipients = [] } = partsOf(touched);
+  const isChild = (name: string): boolean => parseChildAddress(mesh.topology, name) !== undefined;
+  const touchedChildren = [from, recipients].flat().filter(isChild).length;
+  // Another node's count of children is as old as its last gossip.
+  const allChildren = touchedChildren === 0 ? 0 : Math.max(touchedChildren, children?.total ?? 0);
+  const total = agents.total + allChildren;
   const refs = agentsOf(mesh, [from].flat());
   const withoutRef = [...[from].flat().filter((name) => isRemoteChild(mesh, name)), ...recipients];
   const local = refs.slice(0, EXAMPLES).map((ref) => mesh.address(ref));

@@ -128,10 +128,11 @@ export class FeedSource {
     });
   }
 
-  /** A listing that fails, as while the mesh stops, leaves the last counts until the next second. */
+  /** A listing that is partial, or fails as while the mesh stops, leaves the last counts until the next second. */
   async #countFrozenChildren(): Promise<void> {
     const [counted] = await Promise.allSettled([frozenChildrenOf(this.#mesh)]);
-    if (counted.status === "fulfilled") this.#frozenChildren = counted.value;
+    if (counted.status === "fulfilled" && counted.value.silent === undefined)
+      this.#frozenChildren = counted.value;
   }
 
   async #checkHealth(): Promise<void> {

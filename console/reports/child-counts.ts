@@ -1,13 +1,14 @@
 /** What the status reports show of spawned children. */
-import type { ListedAgent } from "../../base/api/mesh/inspection-api.ts";
+import type { AgentList } from "../../base/api/mesh/inspection-api.ts";
 import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import type { AgentCounts } from "../../base/api/services/live-api.ts";
 import { formatCount, formatNumber, present } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 import { freezeFinder, type UpCounts } from "./barriers.ts";
+import { type Silence, silenceAmong } from "./silent-nodes.ts";
 
 /** How many of the children that are up are frozen, and how many run. */
-export interface FrozenChildren {
+export interface FrozenChildren extends Silence {
   /** Absent if none is frozen. */
   readonly upChildren?: UpCounts;
 }
@@ -21,7 +22,7 @@ export interface PlaceChildren extends FrozenChildren {
 /** Counts the children of the agents that a name selects, on any node. */
 export async function childrenWithin(mesh: Mesh, within: string): Promise<PlaceChildren> {
   const rows = await childRowsOf(mesh, within);
-  if (rows.length === 0) return {};
+  if (rows.length === 0) return silenceAmong(rows);
   const count = (reason: string | undefined): number =>
     rows.filter(({ downReason }) => downReason === reason).length;
   return {
@@ -35,18 +36,22 @@ export async function frozenChildrenOf(mesh: Mesh): Promise<FrozenChildren> {
   return mesh.status().frozen?.length ? frozenAmong(mesh, await childRowsOf(mesh, "all")) : {};
 }
 
-async function childRowsOf(mesh: Mesh, within: string): Promise<ListedAgent[]> {
+async function childRowsOf(mesh: Mesh, within: string): Promise<AgentList> {
   if (mesh.status().children === undefined) return [];
   const listed = await mesh.listAgents({ within, children: true, limit: Number.MAX_SAFE_INTEGER });
-  return listed.filter(({ childOf, agentId }) => childOf !== undefined && agentId !== within);
+  const rows = listed.filter(({ childOf, agentId }) => childOf !== undefined && agentId !== within);
+  return Object.assign(rows, silenceAmong(listed));
 }
 
-function frozenAmong(mesh: Mesh, children: readonly ListedAgent[]): FrozenChildren {
+function frozenAmong(mesh: Mesh, children: AgentList): FrozenChildren {
   const freezes = freezeFinder(mesh);
   const up = children.filter(({ downReason }) => downReason === undefined);
   // By the address alone: the freeze of a cluster or sector does not pause the children of its agents.
   const frozen = up.filter(({ agentId }) => freezes({ agentId }).length > 0).length;
-  return frozen === 0 ? {} : { upChildren: { frozen, running: up.length - frozen } };
+  return {
+    ...(frozen > 0 && { upChildren: { frozen, running: up.length - frozen } }),
+    ...silenceAmong(children),
+  };
 }
 
 /** `Children: 28 / 40 active, 12 quarantined`; no line without children. */

@@ -1,7 +1,7 @@
 /** The named agents, devices and services that need an operator's attention, and what to do about them. */
 
 import type { TaskRefusal } from "../../base/api/actor/delegation.ts";
-import type { ListedAgent } from "../../base/api/mesh/inspection-api.ts";
+import type { AgentList, ListedAgent } from "../../base/api/mesh/inspection-api.ts";
 import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import {
   type AgentHealth,
@@ -16,6 +16,7 @@ import { NAME, shownAddress, typedAddress } from "../terminal/names.ts";
 import { delayOf } from "../terminal/row.ts";
 import type { Style } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
+import { type Silence, silenceAmong } from "./silent-nodes.ts";
 
 /** Agents with a higher impedance score (0–1000) count as slow. */
 export const SLOW_SCORE = 500;
@@ -46,6 +47,9 @@ export interface Concern {
   readonly alike: number;
 }
 
+/** Concerns, with the nodes whose agents could not be examined. */
+export type Concerns = readonly Concern[] & Silence;
+
 /** Whether an agent is slow, and slower than it usually is. */
 export function isUnusuallySlow({ impedanceScore, usualScore }: AgentImpedance): boolean {
   return impedanceScore > Math.max(SLOW_SCORE, UNUSUAL * usualScore);
@@ -69,13 +73,14 @@ export function describePause({ action, pausedMs, reason }: TaskRefusal): string
 }
 
 /** Some of the devices and services that are reachable, but keep answering with errors. */
-export async function failingAgents(mesh: Mesh): Promise<ListedAgent[]> {
+export async function failingAgents(mesh: Mesh): Promise<AgentList> {
   if (mesh.devices === undefined) return [];
   const rows = await mesh.listAgents({
     worst: true,
     limit: mesh.status().agents.offline + MAX_CONCERNS,
   });
-  return rows.filter(({ isFailing }) => isFailing);
+  const failing = rows.filter(({ isFailing }) => isFailing);
+  return Object.assign(failing, silenceAmong(rows));
 }
 
 /** Why an agent is down, since when, and its last error, for an agent that is down. */
@@ -91,19 +96,20 @@ export function describeRestart(restart: ServiceRestart): string {
 }
 
 /** The agents of the mesh, or of a selection, whose device or service does not answer. */
-export async function unreachableAgents(mesh: Mesh, within?: string): Promise<ListedAgent[]> {
+export async function unreachableAgents(mesh: Mesh, within?: string): Promise<AgentList> {
   const limit = mesh.status().agents.offline;
   if (limit === 0) return [];
   const scope = within === undefined ? {} : { within };
   const rows = await mesh.listAgents({ ...scope, state: "offline", remote: true, limit });
-  return rows.filter(({ downReason }) => downReason === "unreachable");
+  const unreachable = rows.filter(({ downReason }) => downReason === "unreachable");
+  return Object.assign(unreachable, silenceAmong(rows));
 }
 
 /**
  * The concerns of the mesh or of a selection, the worst first; each agent has at most one. Of a fixed topology it has
  * only the unreachable agents, because its clusters are reported as a whole, unless `within` is a name of the tree or a child.
  */
-export async function concernsOf(mesh: Mesh, within?: string): Promise<readonly Concern[]> {
+export async function concernsOf(mesh: Mesh, within?: string): Promise<Concerns> {
   const { agents, children, stalled } = mesh.status();
   const { topology } = mesh;
   const isOfTree =
@@ -152,10 +158,11 @@ export async function concernsOf(mesh: Mesh, within?: string): Promise<readonly 
   for (const row of slowest.filter(isUnusuallySlow).filter(isSlowInTime))
     add(row, "slow", `is slower than usual, at ${formatMs(delayOf(row))} a message`);
   const all = [...concerns.values()];
-  return all.slice(0, MAX_CONCERNS).map((concern) => ({
+  const first = all.slice(0, MAX_CONCERNS).map((concern) => ({
     ...concern,
     alike: all.filter(({ problem }) => problem === concern.problem).length,
   }));
+  return Object.assign(first, silenceAmong(worst, slowest, ...waiting));
 }
 
 function restartNote({ isGivenUp, isRestartWithheld }: ListedAgent): string {

@@ -26,6 +26,7 @@ import {
 } from "./remote-health.ts";
 import { breakerLine, keyLines, routeLines, threatLine } from "./safeguard-health.ts";
 import { scheduleLines } from "./schedule-health.ts";
+import { silenceAmong, unlistedLines } from "./silent-nodes.ts";
 import {
   damageLines,
   journalLines,
@@ -60,10 +61,12 @@ export async function healthOf(
   survey: ImpedanceSurvey = surveyImpedance(mesh),
 ): Promise<HealthReport> {
   const unreachable = await unreachableAgents(mesh);
+  const failing = await failingAgents(mesh);
   const activity = await mesh.named?.activity();
   const lines = [
     modeLine(mesh, unreachable.length),
-    ...remoteLines(unreachable, await failingAgents(mesh)),
+    ...remoteLines(unreachable, failing),
+    ...unlistedLines(silenceAmong(unreachable, failing)),
     ...containerLines(mesh),
     ...(await absentLines(mesh)),
     threatLine(mesh),

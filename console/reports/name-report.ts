@@ -12,12 +12,12 @@ import { escapeControls } from "../terminal/text-width.ts";
 import { type Barrier, barrierLines, barriersOf, freezeFinder } from "./barriers.ts";
 import { childLines, childrenWithin, type PlaceChildren } from "./child-counts.ts";
 import { type Concern, concernLines, concernsOf, recommendationFor } from "./concerns.ts";
-import { renderSilence, type Silence, silenceOfListing } from "./silent-nodes.ts";
+import { renderSilence, silenceAmong, silenceOfListing } from "./silent-nodes.ts";
 
 const MAX_DOUBTFUL = 5;
 
 /** `status kind:*` and `status kind:key` as JSON prints them. */
-export interface NameReport extends Silence, PlaceChildren {
+export interface NameReport extends PlaceChildren {
   readonly target: string;
   /** The agents that are in memory, on any node. */
   readonly agents: { readonly total: number; readonly active: number; readonly avoided: number };
@@ -49,7 +49,6 @@ export async function nameReport(mesh: Mesh, target: string): Promise<NameReport
   // This rejects unless the agent is only unloaded.
   const mayBeEmpty = isKind || isTreeSelection(mesh.topology, target);
   if (rows.length + absent === 0 && !mayBeEmpty && unreadable === undefined) await mesh.why(target);
-  const silence = silenceOfListing(mesh, rows);
   const freezes = freezeFinder(mesh);
   const running = rows.filter((row) => freezes(row).length === 0);
   const up = running.filter(({ downReason }) => downReason === undefined);
@@ -60,10 +59,11 @@ export async function nameReport(mesh: Mesh, target: string): Promise<NameReport
   );
   const concerns = await concernsOf(mesh, target);
   const barriers = isTreeName(mesh.topology, target) ? barriersOf(mesh, target) : [];
+  const children = await childrenWithin(mesh, target);
   return {
     target,
     agents: { total: rows.length, active: up.length, avoided },
-    ...(await childrenWithin(mesh, target)),
+    ...children,
     frozen: rows.length - running.length,
     absent,
     ...(unreadable && { unreadable }),
@@ -72,7 +72,7 @@ export async function nameReport(mesh: Mesh, target: string): Promise<NameReport
     concerns,
     ...(barriers.length > 0 && { barriers }),
     recommendation: recommendationFor(concerns),
-    ...silence,
+    ...silenceAmong(silenceOfListing(mesh, rows), children, concerns),
   };
 }
 

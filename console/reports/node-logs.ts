@@ -40,11 +40,11 @@ async function logOf(nodes: Nodes, node: string): Promise<NodeLog> {
   } catch (error) {
     if (codeOf(error) !== "MESH_NODE_SILENT") throw error;
     const message = `node ${node} does not answer, so its lines are missing`;
-    const timeMs = systemClock.dateMs();
-    return {
-      node,
-      entries: [],
-      silence: { timeMs, level: "warn", thread: "logs", message, fields: { node } },
-    };
+    return { node, entries: [], silence: warningLine(message, { node }) };
   }
+}
+
+/** A line of the command itself, which says what its answer lacks. */
+export function warningLine(message: string, fields: LogEntry["fields"] = {}): LogEntry {
+  return { timeMs: systemClock.dateMs(), level: "warn", thread: "logs", message, fields };
 }

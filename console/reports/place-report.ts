@@ -17,11 +17,13 @@ import {
 import { childLines, type PlaceChildren, quarantinedInWords } from "./child-counts.ts";
 import {
   type Concern,
+  type Concerns,
   concernLines,
   isUnusuallySlow,
   recommendationFor,
   SLOW_SCORE,
 } from "./concerns.ts";
+import { renderSilence, silenceAmong } from "./silent-nodes.ts";
 
 /** Maximum slow agents considered. */
 const MAX_SLOW = 50;
@@ -106,9 +108,12 @@ export function placeReport(
 }
 
 /** Adds concerns to a report. They are about single agents, so their recommendation replaces that for a cluster. */
-export function withConcerns(report: PlaceReport, concerns: readonly Concern[]): PlaceReport {
-  if (concerns.length === 0) return report;
-  return { ...report, concerns, recommendation: recommendationFor(concerns) };
+export function withConcerns(report: PlaceReport, concerns: Concerns): PlaceReport {
+  return {
+    ...report,
+    ...(concerns.length > 0 && { concerns, recommendation: recommendationFor(concerns) }),
+    ...silenceAmong(report, concerns),
+  };
 }
 
 function clustersOf(mesh: Mesh, target: string): readonly ClusterSummary[] {
@@ -211,12 +216,12 @@ export function suspectsOf(
     .map(([address, reason]) => ({ address, reason }));
 }
 
-function quarantineLine({ agents, children, quarantineReason }: PlaceReport, style: Style): string {
+function quarantineLine(report: PlaceReport, style: Style): string {
+  const { agents, children, quarantineReason, silent } = report;
   const reason = quarantineReason === null ? "" : ` (${quarantineReason})`;
   const counts = quarantinedInWords({ agents, ...(children && { children }) });
-  return counts === ""
-    ? "- No agents in quarantine"
-    : `- ${style.yellow(counts)} in quarantine${reason}`;
+  if (counts !== "") return `- ${style.yellow(counts)} in quarantine${reason}`;
+  return silent === undefined ? "- No agents in quarantine" : "- Agents in quarantine: unknown";
 }
 
 /** Renders the report as a short bulleted summary. */
@@ -249,8 +254,8 @@ export function renderPlace(report: PlaceReport, style: Style): string {
   }
   lines.push(...concernLines(report.concerns ?? [], style));
   lines.push(...barrierLines(barriers, style));
+  const isWhole = agents.active === agents.total && !report.upChildren && !report.silent;
   if (report.recommendation !== null) lines.push(`Recommendation: ${report.recommendation}`);
-  else if (agents.active === agents.total && barriers.length === 0 && !report.upChildren)
-    lines.push(styleState("healthy", style));
-  return lines.join("\n");
+  else if (isWhole && barriers.length === 0) lines.push(styleState("healthy", style));
+  return renderSilence(lines.join("\n"), report, style);
 }

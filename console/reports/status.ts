@@ -18,7 +18,7 @@ import { type Concern, concernLines, recommendationFor } from "./concerns.ts";
 import { eventCountLine, eventDetailLines } from "./event-backlog.ts";
 import { type KindTable, kindLines } from "./kind-counts.ts";
 import { describeT, type WaitingOperations } from "./open-operations.ts";
-import { describeIncompatible, describeOutage } from "./silent-nodes.ts";
+import { describeIncompatible, describeOutage, describeSilence } from "./silent-nodes.ts";
 
 /** The status as `status --json` and the end of `start --json` print it. */
 export interface StatusDocument
@@ -123,6 +123,7 @@ export function renderStatus(status: StatusDocument, style: Style): string {
     ...eventDetailLines(status, style),
     ...concernLines(concerns, style),
     typeof recommendation === "string" && `Recommendation: ${recommendation}`,
+    status.silent && style.red(describeSilence(status.silent)),
   ]).join("\n");
 }
 

@@ -12,6 +12,7 @@ import { checkReachable, checkWork, proposal, REACHED, WORKS } from "./agent-run
 import { avoidedRegions, freezeFinder, frozenLine } from "./barriers.ts";
 import { type Concern, concernsOf } from "./concerns.ts";
 import { type Finding, thawOf } from "./incident-runbook.ts";
+import { describeSilence } from "./silent-nodes.ts";
 
 /** Maximum agents that one run reports singly. */
 const MAX_AGENTS = 10;
@@ -90,11 +91,12 @@ async function checkAgents(
   const check = async (concern: Concern): Promise<Finding> =>
     checkWork(mesh, await mesh.why(concern.address), concern);
   const findings = await Promise.all(concerns.slice(0, MAX_AGENTS).map(check));
-  const isWhole = rows.every(({ downReason }) => downReason === undefined);
+  const { silent } = concerns;
+  const isWhole = silent === undefined && rows.every(({ downReason }) => downReason === undefined);
   const count: Finding = {
     step: WORKS,
     state: isWhole ? "ok" : "attention",
-    found: [activeIn(rows)],
+    found: [activeIn(rows), ...(silent === undefined ? [] : [describeSilence(silent)])],
   };
   if (concerns.length <= MAX_AGENTS) return merged(WORKS, [count, ...findings]);
   const others = concerns.slice(MAX_AGENTS).filter(({ problem }) => problem === "failed");

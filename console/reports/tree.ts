@@ -19,9 +19,10 @@ import { type Style, styleState } from "../terminal/style.ts";
 import { freezeFinder, frozenAgentsOf } from "./barriers.ts";
 import { type MemberPlaces, placesInWords, placesOf } from "./member-places.ts";
 import { restartsInWords } from "./restart-counts.ts";
+import { renderSilence, type Silence, silenceAmong } from "./silent-nodes.ts";
 
-/** A node of the tree, with the health of its subtree. */
-export interface TreeNode {
+/** A node of the tree, with the health of its subtree. Only the root says which nodes were silent. */
+export interface TreeNode extends Silence {
   readonly address: string;
   /** Agents below, or 1 for an agent. */
   readonly agents: number;
@@ -53,7 +54,8 @@ export async function treeOf(
 ): Promise<TreeNode> {
   const tree = topologyOf(mesh, address, depth);
   const whole = withFrozen(mesh, await withChildren(mesh, tree, depth));
-  return withRestarts(whole, await restartsBelow(mesh, address));
+  const restarts = await restartsBelow(mesh, address);
+  return { ...withRestarts(whole, restarts), ...silenceAmong(restarts) };
 }
 
 /** Adds the number of frozen agents to each node. */
@@ -87,7 +89,7 @@ async function withChildren(mesh: Mesh, node: TreeNode, depth: number): Promise<
 }
 
 /** The counts of restarts, by address. */
-interface Restarts {
+interface Restarts extends Silence {
   /** Those at or below an agent, a cluster or a sector. */
   readonly sums: ReadonlyMap<string, number>;
   /** Those of an agent's descendants. */
@@ -98,7 +100,8 @@ async function restartsBelow(mesh: Mesh, within: string | undefined): Promise<Re
   const filter = { ...defined({ within }), restarts: true, limit: mesh.topology.agents };
   const rows = await mesh.listAgents(filter);
   const sums = sumsOf(mesh, rows, ({ restarts = 0 }) => restarts);
-  return { sums, ofChildren: new Map(rows.map((row) => [row.agentId, row.childRestarts])) };
+  const ofChildren = new Map(rows.map((row) => [row.agentId, row.childRestarts]));
+  return { sums, ofChildren, ...silenceAmong(rows) };
 }
 
 /** By the address of an agent, a cluster, a group or a sector: the sum over the rows at or below it. */
@@ -160,12 +163,13 @@ function topologyOf(mesh: Mesh, address: string | undefined, depth: number): Tre
 /** The agents of a role, those of a kind (`lamp:*`) that are in memory, or the one with a name, below that selection. */
 export async function namedTreeOf(mesh: Mesh, address: string): Promise<TreeNode> {
   const rows = await mesh.listAgents({ within: address, limit: mesh.topology.agents });
-  return withFrozen(mesh, withPlaces(mesh, totalOf(address, rows.map(agentNode))));
+  const root = withFrozen(mesh, withPlaces(mesh, totalOf(address, rows.map(agentNode))));
+  return { ...root, ...silenceAmong(rows) };
 }
 
 /** The tree as an outline. */
 export function renderTree(tree: TreeNode, style: Style): string {
-  return outline(branchOf(tree, "", style));
+  return renderSilence(outline(branchOf(tree, "", style)), tree, style);
 }
 
 /** The groups of a tree, or the `only` one with that name; undefined without a tree. A group of one cluster is that cluster. */

@@ -1,7 +1,7 @@
 /** Lists and repairs the children that run an export, on all nodes. Each call applies to the children that exist then. */
 import { MAX_PARTS } from "../../actors/thread/frozen-names.ts";
 import { InvalidOptionError, MeshError } from "../../base/api/actor/errors.ts";
-import type { AgentListFilter, ListedAgent } from "../../base/api/mesh/inspection-api.ts";
+import type { AgentList, AgentListFilter } from "../../base/api/mesh/inspection-api.ts";
 import type { MeshServices } from "../../base/api/mesh/mesh-services.ts";
 import type { RoleMatch } from "../../base/api/mesh/role-queries.ts";
 import type {
@@ -11,6 +11,7 @@ import type {
 } from "../../base/api/services/freeze-api.ts";
 import type { HealOptions, HealResult } from "../../base/api/services/heal-api.ts";
 import type { RestartOptions, RestartResult } from "../../base/api/services/restart-api.ts";
+import { defined } from "../../base/coordination/primitives/values.ts";
 import { thawedTogether } from "../../storage/freeze/paused-parts.ts";
 import { healedTogether } from "../../supervisors/healing/heal-results.ts";
 
@@ -27,11 +28,12 @@ export class ChildRole {
   }
 
   /** See `Mesh.listAgents`. */
-  async list({ within: _, limit = 100, ...filter }: AgentListFilter): Promise<ListedAgent[]> {
+  async list({ within: _, limit = 100, ...filter }: AgentListFilter): Promise<AgentList> {
     const addresses = new Set(this.#children.map(({ address }) => address));
     const all = { ...filter, children: true, limit: Number.MAX_SAFE_INTEGER };
     const rows = await this.#services.reports.listAgents(all);
-    return rows.filter(({ agentId }) => addresses.has(agentId)).slice(0, limit);
+    const own = rows.filter(({ agentId }) => addresses.has(agentId)).slice(0, limit);
+    return Object.assign(own, defined({ silent: rows.silent }));
   }
 
   /** See `Mesh.heal`. */

@@ -21,9 +21,9 @@ import type { BroadcastOptions, BroadcastResult } from "../../base/api/mesh/broa
 import type { Cut, LiveCut } from "../../base/api/mesh/cut.ts";
 import type {
   AgentFilter,
+  AgentList,
   AgentListFilter,
   Inspection,
-  ListedAgent,
 } from "../../base/api/mesh/inspection-api.ts";
 import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
 import type { MeshEvents } from "../../base/api/mesh/mesh-events.ts";
@@ -309,7 +309,7 @@ export abstract class MeshFacade {
     return this.#mainServices.reader.agents(this.#within(serviceOptions("agents", filter)));
   }
 
-  async listAgents(filter?: AgentListFilter): Promise<readonly ListedAgent[]> {
+  async listAgents(filter?: AgentListFilter): Promise<AgentList> {
     const known = serviceOptions("listAgents", filter) ?? {};
     const role = this.#mayBeExport(known.within) && (await this.#childRole(known.within));
     return role ? role.list(known) : this.#services.reports.listAgents(this.#within(known));

@@ -2,7 +2,7 @@
 import { expect, onTestFinished } from "vitest";
 import { UnknownActorError } from "../../dist/index.js";
 import { Bank } from "../support/bank.ts";
-import { newDirectory, openMesh } from "../support/embedded.ts";
+import { commandLine, newDirectory, openMesh } from "../support/embedded.ts";
 import { expectRightAtStop, expectRightDuring, lookupsOf, tree } from "../support/lookups.ts";
 import { agentModule, until } from "../support/mesh.ts";
 import { NatsServer } from "../support/nats-server.ts";
@@ -14,20 +14,25 @@ const DEPOTS = [1, 2, 3, 4].map((nth) => `depot-${nth}`);
 const SILENT = { code: "MESH_NODE_SILENT" };
 
 /** The node `b` is in another process, and runs the depot `far`. */
-async function twoNodes() {
+async function twoNodes(log = "silent") {
   const server = await NatsServer.start();
   onTestFinished(() => server.stop());
   const optionsOf = (name: string) => ({
-    ...{ agent: agentModule("depot"), tree, dataDir: newDirectory(), workers: 1, log: "silent" },
+    ...{ agent: agentModule("depot"), tree, dataDir: newDirectory(), workers: 1, log },
     nodes: { join: server.url, name, expected: 2, secret: "what the nodes of this test share" },
   });
+  const options = optionsOf("a");
   const [a, b] = await Promise.all([
-    openMesh(optionsOf("a")),
+    openMesh(options),
     new Bank(onTestFinished).start(optionsOf("b"), PROGRAM),
   ]);
   await until("all children", () => a.status().children?.active === 16);
   const far = await until("a depot", () => DEPOTS.find((each) => a.nodes.hostOf(each) === "b"));
-  return { a, b, far };
+  const page = async (line: string): Promise<string> => {
+    const { stdout, stderr } = await commandLine(options.dataDir, line);
+    return stdout + stderr;
+  };
+  return { a, b, far, page };
 }
 
 test("a node that stops does not report another's agents as unknown or missing", async () => {
@@ -61,7 +66,7 @@ test.for([
 });
 
 test("a list has thousands of another node's children", async () => {
-  const { a, far } = await twoNodes();
+  const { a, far, page } = await twoNodes("warn");
   const names = Array.from({ length: 3000 }, (_, nth) => `job-${nth}`);
   await Promise.all(names.map((name) => a.ask(`${far}/site`, name, { timeoutMs: 60_000 })));
   const listed = async () => {
@@ -69,4 +74,26 @@ test("a list has thousands of another node's children", async () => {
     return rows.filter(({ agentId }) => /^b\/spawned-\d+\/job-/.test(agentId)).length;
   };
   await expect.poll(listed, { timeout: 30_000 }).toBe(names.length);
+  await expect
+    .poll(() => page("restart probe --dry-run"))
+    .toMatch(/touches 3,016 of 3,0\d\d agents/);
+  await expect.poll(() => page(`status ${far}`)).toContain("Children: 3,004 / 3,004 active");
+  await page(`ask ${far}/site/job-7 '{"log":"a line of a child"}'`);
+  await expect.poll(() => page(`logs ${far}`)).toContain("a line of a child");
+});
+
+test("no report presents the list without a silent node as the whole", async () => {
+  const { a, b, far, page } = await twoNodes();
+  await until("b's agents are known to be up", () => a.agents({ state: "offline" }).length === 0);
+  b.signal("SIGSTOP");
+  onTestFinished(() => void b.signal("SIGCONT"));
+  const [restarted, status, ofAgent, tree, down] = await Promise.all([
+    a.listAgents({ restarts: true }),
+    ...[`status ${far}`, "status site", "tree", "agents --down"].map(page),
+  ]);
+  expect([restarted.length, restarted.silent]).toEqual([0, ["b did not answer"]]);
+  for (const text of [status, ofAgent, tree])
+    expect(text).toMatch(/b did not answer.*leaves them out/);
+  expect(status + ofAgent).not.toMatch(/No agents in quarantine|healthy/i);
+  expect(down).toContain("none match on the nodes that answer, but b did not answer");
 });

@@ -96,6 +96,15 @@ export interface ListedAgent extends AgentImpedance, AgentHealth {
   readonly isMeasured: boolean;
   /** False until it has handled a message; a probe or heartbeat measures only the latency. */
   readonly isProcessingMeasured: boolean;
-  /** Why the list lacks named agents: a message for each node that did not answer, and one while sectors move. */
+  /** The `silent` of the list that the row is in. */
+  readonly silent?: readonly string[];
+}
+
+/** The result of `mesh.listAgents`. */
+export interface AgentList extends ReadonlyArray<ListedAgent> {
+  /**
+   * Why the list may lack named agents, children, errors and restarts: a message for each node that did not answer, and
+   * one while sectors move. Absent if the list is whole. An empty list can have it too.
+   */
   readonly silent?: readonly string[];
 }

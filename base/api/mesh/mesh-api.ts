@@ -42,7 +42,7 @@ import type { BackupOptions, BackupResult } from "./backup-api.ts";
 import type { BroadcastOptions, BroadcastResult } from "./broadcast-api.ts";
 import type { Cut, LiveCut } from "./cut.ts";
 import type { DeadLetters } from "./dead-letter-api.ts";
-import type { AgentFilter, AgentListFilter, Inspection, ListedAgent } from "./inspection-api.ts";
+import type { AgentFilter, AgentList, AgentListFilter, Inspection } from "./inspection-api.ts";
 import type { MeshEvents } from "./mesh-events.ts";
 import type { Nodes } from "./node-api.ts";
 import type {
@@ -194,9 +194,10 @@ export interface Mesh extends AsyncDisposable {
   agents(filter?: AgentFilter): readonly AgentImpedance[];
   /**
    * Like `agents`, with each agent's health: why it is down, since when, and its last error. On several nodes it also
-   * has the names of the other nodes' agents. Rejects with InvalidOptionError for an unknown selection.
+   * has the names of the other nodes' agents, and `silent` if a node did not answer. Rejects with InvalidOptionError for
+   * an unknown selection.
    */
-  listAgents(filter?: AgentListFilter): Promise<readonly ListedAgent[]>;
+  listAgents(filter?: AgentListFilter): Promise<AgentList>;
   clusters(sector: string): readonly ClusterSummary[];
   sectors(): readonly SectorSummary[];
   findBestAgents(capability: string, count: number, maxImpedance?: number): readonly string[];

@@ -1,5 +1,6 @@
 /** `logs`: the newest lines of the mesh's log. */
 
+import type { AgentList } from "../../../base/api/mesh/inspection-api.ts";
 import type { Mesh } from "../../../base/api/mesh/mesh-api.ts";
 import type { LogEntry, LogEntryLevel } from "../../../base/api/services/log-api.ts";
 import {
@@ -24,7 +25,7 @@ import {
   textOption,
 } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
-import { logsAbout } from "../../reports/node-logs.ts";
+import { logsAbout, warningLine } from "../../reports/node-logs.ts";
 import { usageError } from "../../terminal/exit.ts";
 import { DAY_MS, formatNumber } from "../../terminal/format.ts";
 import { NAME } from "../../terminal/names.ts";
@@ -76,7 +77,8 @@ export const logsCommand: MeshCommand = meshCommand({
     { about, level = "debug", since, grep, limit },
   ): Promise<readonly LogEntry[]> => {
     const fromMs = since === undefined ? 0 : systemClock.dateMs() - since;
-    const isAbout = about === undefined ? () => true : await matcherWithChildren(mesh, about);
+    const agents: AgentList = about === undefined ? [] : await agentsWithChildren(mesh, about);
+    const isAbout = about === undefined ? () => true : matcherWithChildren(mesh, about, agents);
     const matches = (entry: LogEntry, node: string | undefined): boolean => {
       if (entry.timeMs < fromMs || LEVELS.indexOf(entry.level) < LEVELS.indexOf(level))
         return false;
@@ -93,6 +95,10 @@ export const logsCommand: MeshCommand = meshCommand({
     );
     if (logs.length > 1) found.sort((one, other) => one.timeMs - other.timeMs);
     const silences = logs.flatMap(({ silence }) => silence ?? []);
+    if (silences.length === 0 && agents.silent !== undefined)
+      silences.push(
+        warningLine(`${agents.silent.join("; ")}, so lines of children may be missing`),
+      );
     return [...found.slice(-(limit ?? DEFAULT_LIMIT)), ...silences];
   },
   render: (entries, style) =>
@@ -101,17 +107,21 @@ export const logsCommand: MeshCommand = meshCommand({
       : entries.map((entry) => renderEntry(entry, style)).join("\n"),
 });
 
+/** The agents of a place with their living children; empty if `about` is no place, or the mesh has no children. */
+async function agentsWithChildren(mesh: Mesh, about: string): Promise<AgentList> {
+  const { topology } = mesh;
+  const isPlace = isTreeName(topology, about) || agentsInScope(topology, about) !== undefined;
+  if (!isPlace || about === "orchestrator" || mesh.status().children === undefined) return [];
+  return mesh.listAgents({ within: about, children: true, limit: Number.MAX_SAFE_INTEGER });
+}
+
 /** Returns whether a line mentions `about` or a living child of its agents. `node` is undefined for this node's lines. */
-async function matcherWithChildren(
+function matcherWithChildren(
   mesh: Mesh,
   about: string,
-): Promise<(line: string, node: string | undefined) => boolean> {
-  const { topology } = mesh;
-  const isAbout = matcherOf(mesh, parseChildAddress(topology, about)?.address ?? about);
-  const isPlace = isTreeName(topology, about) || agentsInScope(topology, about) !== undefined;
-  if (!isPlace || about === "orchestrator" || mesh.status().children === undefined) return isAbout;
-  const limit = Number.MAX_SAFE_INTEGER;
-  const rows = await mesh.listAgents({ within: about, children: true, limit });
+  rows: AgentList,
+): (line: string, node: string | undefined) => boolean {
+  const isAbout = matcherOf(mesh, parseChildAddress(mesh.topology, about)?.address ?? about);
   const children = new Set(rows.flatMap(({ agentId, childOf }) => (childOf ? agentId : [])));
   return (line, node) =>
     isAbout(line) ||

@@ -22,6 +22,7 @@ import {
   renderPlace,
   withConcerns,
 } from "../../reports/place-report.ts";
+import { silenceAmong } from "../../reports/silent-nodes.ts";
 import { renderStatus, type StatusDocument, statusDocument } from "../../reports/status.ts";
 import { showTop } from "../../reports/top.ts";
 import {
@@ -71,10 +72,12 @@ export const statusCommand: MeshCommand = meshCommand({
     checkPlace(mesh, "status", "target", target);
     if (target === undefined || target === "orchestrator") {
       const [kinds, concerns] = await Promise.all([kindsOf(mesh), concernsOf(mesh)]);
+      const children = await frozenChildrenOf(mesh);
       return {
         ...statusDocument(mesh.status(), kinds, concerns),
         ...frozenCountsOf(mesh),
-        ...(await frozenChildrenOf(mesh)),
+        ...children,
+        ...silenceAmong(children, concerns),
         ...waitingOf(mesh),
       };
     }

@@ -1,5 +1,9 @@
 import type { Clock } from "../../../../base/api/actor/ports.ts";
-import type { AgentListFilter, ListedAgent } from "../../../../base/api/mesh/inspection-api.ts";
+import type {
+  AgentList,
+  AgentListFilter,
+  ListedAgent,
+} from "../../../../base/api/mesh/inspection-api.ts";
 import type { Mesh } from "../../../../base/api/mesh/mesh-api.ts";
 import { severityOf } from "../../../../base/coordination/registry/agent-health.ts";
 import { totalDelayMs } from "../../../../base/coordination/registry/agent-impedance.ts";
@@ -51,7 +55,7 @@ export function distributedAgentList(
     },
   });
 
-  return async function listAgents(filter = {}): Promise<readonly ListedAgent[]> {
+  return async function listAgents(filter = {}): Promise<AgentList> {
     const { within = "" } = filter;
     const child = remoteChildNamed(nodes, endpoint.topology, within);
     if (child !== undefined) {
@@ -82,8 +86,9 @@ export function distributedAgentList(
       ...(hasServices ? [] : [`${nodes.name} has not listed its services yet`]),
       ...(wasMoving || isAnyMoving() ? ["some sectors are between nodes"] : []),
     ];
-    const isPartial = (agentRows.hasNamed || filter.children === true) && silent.length > 0;
-    return isPartial ? rows.map((row) => ({ ...row, silent })) : rows;
+    if (silent.length === 0) return rows;
+    const marked = rows.map((row) => ({ ...row, silent }));
+    return Object.assign(marked, { silent });
   };
 }
 
