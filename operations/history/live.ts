@@ -14,6 +14,7 @@ import type {
   OperationCounts,
 } from "../../base/api/services/live-api.ts";
 import { ACTIVE, DEGRADED, VACANT_SLOT } from "../../base/coordination/registry/agent-state.ts";
+import { withoutTag } from "../../base/coordination/registry/child-ref.ts";
 import {
   MARK_ACTED,
   MARK_CONFLICT,
@@ -213,8 +214,9 @@ export function liveMesh(
     return { sectors, expected, reached };
   }
 
+  /** A member's ref stands for a handle, which is not its row. */
   function rowsOf(refs: readonly ActorRef[]): Int32Array {
-    return Int32Array.from(refs, (ref) => fromUser(view.topology, ref));
+    return Int32Array.from(refs, (ref) => withoutTag(view.topology, fromUser(view.topology, ref)));
   }
 
   return {

@@ -245,3 +245,22 @@ test("start reads max from mesh.yaml, and its prompt completes a new member", as
   expect(await running).toBe(0);
   expect(person.out).toContain("Idle: no message in progress");
 });
+
+test("status, a dry run and cascade --resume find the operations of members", async () => {
+  const { mesh, page, json } = await withOslo();
+  await mesh.add("site", "cairo");
+  await mesh.add("site-cairo/sensor", "SN9");
+  await page("route avoid sensor-door");
+  await page("cascade sync {} --select site-oslo");
+  expect((await json("status site-oslo")).lastCascadeMs).toBeGreaterThanOrEqual(0);
+  expect((await json("status site-cairo")).lastCascadeMs).toBeNull();
+  await page("route allow sensor-door");
+  expect(await page("cascade --resume --dry-run")).toContain(
+    "1 of 5 agents (site-oslo/sensor-door)",
+  );
+
+  mesh.cascade({ payload: {}, at: "in 1h" }, { select: "site-cairo" }).catch(() => {});
+  const operationsAt = async (site) => (await json(`restart ${site} --dry-run`)).operations.count;
+  await expect.poll(() => operationsAt("site-cairo")).toBe(1);
+  expect(await operationsAt("site-oslo")).toBe(0);
+});
