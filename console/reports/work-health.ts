@@ -7,6 +7,7 @@ import { formatBytes, formatDuration, formatNumber, HOUR_MS } from "../terminal/
 import { shownAddress, typedAddress } from "../terminal/names.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import { firstFew, firstLine, type HealthLine, NAMED } from "./health-line.ts";
+import { explainingCommand } from "./stuck-agents.ts";
 
 /** Empty unless an operation of the last hour could not begin. */
 export function unsentLines({ live }: Mesh, nowMs: number): readonly HealthLine[] {
@@ -31,9 +32,8 @@ export function backlogLines(mesh: Mesh): readonly HealthLine[] {
           `${shownAddress(address)} (${formatNumber(messages)} queued, ${formatDuration(sinceMs)}) waits for ${firstLine(waitsFor)}`,
       );
     const found = `${formatNumber(stalled.count)} stalled: ${named.join("; ")}`;
-    const { address } = stalled.agents[0];
-    const command = /[:/]/.test(address) ? "why" : "inspect";
-    lines.push(checkLine("progress", "critical", found, `${command} ${typedAddress(address)}`));
+    const command = explainingCommand(stalled.agents[0].address);
+    lines.push(checkLine("progress", "critical", found, command));
   }
   if (overflow !== undefined && (overflow.isFull || overflow.bytes > overflow.limitBytes / 2)) {
     const { messages, bytes, limitBytes, isFull } = overflow;

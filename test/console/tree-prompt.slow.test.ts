@@ -128,3 +128,21 @@ test("an attached terminal shows one line for a crash loop, and one for its quar
   person.stdin.write(".exit\r");
   expect(await session).toBe(0);
 });
+
+test("heal names a stalled agent and the command that frees it, and does not restart it", async () => {
+  const { mesh, run, page } = await office();
+  for (const message of ["hang", "state"]) mesh.tell("office/clerk", message);
+  await until("the stall", () => mesh.status().stalled, 50_000);
+  for (const target of ["office/clerk", "clerk", "office", "sector-1", "auto"]) {
+    const { code, text } = await run(`heal ${target}`);
+    expect(text, target).toMatch(
+      /NOT HEALTHY:\n- office\/clerk .*a signature.*restart office\/clerk/,
+    );
+    expect(code, target).toBe(1);
+  }
+  expect(await page("heal auto --dry-run")).toContain("restart office/clerk");
+  expect(await page("heal till")).toBe("till is HEALTHY: nothing to heal\n");
+  expect((await mesh.inspect("office/clerk")).restarts).toBe(0);
+  await run("restart office/clerk");
+  await expect.poll(() => page("heal auto")).toBe("MESH is HEALTHY: nothing to heal\n");
+});

@@ -7,16 +7,25 @@ import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { flagOption } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
 import { type Barrier, barrierLines, barriersOf } from "../../reports/barriers.ts";
+import { describeSilence, type Silence, silenceAmong } from "../../reports/silent-nodes.ts";
+import { stuckAfter } from "../../reports/stuck-agents.ts";
 import { formatCount, formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
 
 /** What was done. With `--dry-run`, the plan and the operations it would affect. */
 type Healing = HealResult &
+  Silence &
   Partial<OperationsMet> & {
     readonly leftAlone?: readonly IdleContainer[];
     /** What keeps work from the target, and is not lifted by healing it. */
     readonly barriers?: readonly Barrier[];
+    /** The target's stalled agents, which healing does not free; absent if there are none. */
+    readonly stuck?: HealResult["failed"];
+    /** Further stalled agents that may be the target's; absent if there are none. */
+    readonly moreStuck?: number;
+    /** On several nodes: this node, the only one that was searched for stalled agents. */
+    readonly node?: string;
   };
 
 /** A container that is neither up nor down, so it is no finding, and not healthy either. */
@@ -58,7 +67,7 @@ export const healCommand: MeshCommand = meshCommand({
     "Restarts stopped and offline agents, replaces quarantined agents and blocked or abandoned workers, returns " +
     "adopted clusters to their own lead, and resets circuit breakers. Each agent must then complete a turn. A " +
     "service that is down gets its restart command at once, unless it is frozen or routed around. A device, or a " +
-    "service without that command, is only reported. Exit code 1 if anything is still unhealthy.",
+    "service without that command, is only reported, and so is a stalled agent of this node. Exit code 1 if anything is still unhealthy.",
   parameters: {
     target: {
       schema: text("auto, an address or a worker such as worker-1").optional(),
@@ -77,8 +86,13 @@ export const healCommand: MeshCommand = meshCommand({
     });
     const leftAlone = await idleContainers(mesh, healed.target);
     const barriers = untreatedBarriers(mesh, healed);
+    const { stuck, unnamed } = await stuckAfter(mesh, healed);
     const result = {
       ...healed,
+      ...(stuck.length > 0 && { stuck, healthy: false }),
+      ...(unnamed > 0 && { moreStuck: unnamed }),
+      ...(mesh.nodes && { node: mesh.nodes.status().name }),
+      ...silenceAmong(leftAlone),
       ...(leftAlone.length > 0 && { leftAlone }),
       ...(barriers.length > 0 && { barriers }),
     };
@@ -102,13 +116,14 @@ function untreatedBarriers(mesh: Mesh, { target, plan }: HealResult): readonly B
 }
 
 /** Those that the target names. For the whole mesh they are in no count. */
-async function idleContainers(mesh: Mesh, target: string): Promise<IdleContainer[]> {
+async function idleContainers(mesh: Mesh, target: string): Promise<IdleContainer[] & Silence> {
   const engines = target.includes(":") ? mesh.devices?.services?.engines?.() : undefined;
   if (!engines?.some(({ kind }) => target.startsWith(`${kind}:`))) return [];
-  const rows = await mesh.listAgents({ within: target });
-  return rows.flatMap(({ agentId: subject, containerState: state }) =>
+  const rows = await mesh.listAgents({ within: target, limit: Number.MAX_SAFE_INTEGER });
+  const idle = rows.flatMap(({ agentId: subject, containerState: state }) =>
     state ? { subject, state } : [],
   );
+  return Object.assign(idle, silenceAmong(rows));
 }
 
 /** Renders the result, with one line for each kind of repair that was made. */
@@ -124,18 +139,31 @@ export function renderHealing(result: Healing, style: Style): string {
       `Healing ${name} does not lift what keeps work from its agents:`,
       ...barrierLines(barriers, style),
     );
-  if (result.found === 0)
-    return left.join("\n") || `${name} is ${style.green("HEALTHY")}: nothing to heal`;
-  if (result.dryRun) return [renderPlan(name, result, style), ...left].join("\n");
+  if (result.silent !== undefined) left.push(style.red(describeSilence(result.silent)));
+  if (result.moreStuck !== undefined)
+    left.push(`${formatNumber(result.moreStuck)} more of this node's agents are stalled (why)`);
+  const stuck = (result.stuck ?? []).map(
+    ({ subject, why }) => `- ${subject} ${escapeControls(why)}`,
+  );
+  const unhealthy = `${name} is ${style.red("NOT HEALTHY")}:`;
+  if (result.found === 0 && stuck.length > 0) return [unhealthy, ...stuck, ...left].join("\n");
+  if (result.found === 0) return left.join("\n") || renderHealthy(name, result, style);
+  if (result.dryRun) return [renderPlan(name, result, style), ...stuck, ...left].join("\n");
   const lines = [`Healing ${name}:`, ...doneLines(result).map((line) => `- ${line}`)];
   if (result.healthy) lines.push(`${name} restored to ${style.green("HEALTHY")}`);
   else {
-    lines.push(`${name} is ${style.red("NOT HEALTHY")}:`);
+    lines.push(unhealthy);
     for (const { subject, why } of result.failed.slice(0, SHOWN))
       lines.push(`- ${subject} ${escapeControls(why)}`);
     if (result.failed.length > SHOWN) lines.push(`- ${more(result.failed.length)}`);
   }
-  return [...lines, ...left].join("\n");
+  return [...lines, ...stuck, ...left].join("\n");
+}
+
+function renderHealthy(name: string, { node }: Healing, style: Style): string {
+  const healthy = `${name} is ${style.green("HEALTHY")}: nothing to heal`;
+  if (node === undefined) return healthy;
+  return `${healthy}\nOnly node ${node} was searched for stalled agents; run why on the other nodes.`;
 }
 
 function doneLines(result: HealResult): string[] {
