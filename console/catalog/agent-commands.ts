@@ -15,7 +15,7 @@ import { type MeshCommand, meshCommand, type Parameter } from "../command/comman
 import { isNameIn } from "../command/named-call.ts";
 import { choiceOption, countOption, flagOption, textOption } from "../command/parameters.ts";
 import { choice, text } from "../command/values.ts";
-import { freezeFinder, freezesOf } from "../reports/barriers.ts";
+import { freezeFinder, freezesOf, frozenCountsOf } from "../reports/barriers.ts";
 import { describeFailedStarts } from "../reports/failed-starts.ts";
 import { type InspectionReport, renderInspection } from "../reports/inspection.ts";
 import { renderSilence, type Silence, silenceOfListing } from "../reports/silent-nodes.ts";
@@ -67,7 +67,12 @@ export const inspectCommand: MeshCommand = meshCommand({
   run: async ({ mesh }, { address }): Promise<InspectionReport> => {
     const found = await mesh.inspect(/^\d+$/.test(address) ? Number(address) : address);
     const frozen = await freezesOf(mesh, found.address);
-    return frozen.length === 0 ? found : { ...found, frozen };
+    const place = found.cluster?.clusterId ?? found.sector?.sectorId;
+    return {
+      ...found,
+      ...(frozen.length > 0 && { frozen }),
+      ...(place !== undefined && frozenCountsOf(mesh, place)),
+    };
   },
   render: renderInspection,
 });

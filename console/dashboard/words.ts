@@ -86,3 +86,8 @@ export function spaced(name: string): string {
 function isFigure(value: number | null | undefined): value is number {
   return typeof value === "number" && Number.isFinite(value);
 }
+
+/** `, 250 frozen`, to follow a count of active agents; empty if none is frozen. */
+export function frozenNote(frozen: number | undefined): string {
+  return frozen === undefined ? "" : `, ${count(frozen)} frozen`;
+}

@@ -20,11 +20,11 @@ import { shownLatency, shownProcessing, shownState, stateOf } from "../terminal/
 import { type Style, styleState } from "../terminal/style.ts";
 import { type Fact, facts } from "../terminal/table.ts";
 import { escapeControls, escapeLines } from "../terminal/text-width.ts";
-import { frozenLine } from "./barriers.ts";
+import { type FrozenCounts, frozenLine } from "./barriers.ts";
 import { restartsInWords } from "./restart-counts.ts";
 
 /** `inspect` as JSON prints it. */
-export interface InspectionReport extends Inspection {
+export interface InspectionReport extends Inspection, FrozenCounts {
   /** The freezes that pause the agent; absent if there are none. */
   readonly frozen?: readonly Frozen[];
 }
@@ -191,7 +191,11 @@ function currentOf({ current }: Inspection, style: Style): string {
   return style.yellow(`number ${current.sequence}, for ${formatDuration(current.sinceMs)}${how}`);
 }
 
-function summaryFacts({ cluster, sector, lead, coordinator }: Inspection): Fact[] {
+function summaryFacts({ cluster, sector, lead, coordinator, upAgents }: InspectionReport): Fact[] {
+  const activeOf = (up: number, total: number): string => {
+    const frozen = upAgents === undefined ? "" : `, ${formatNumber(upAgents.frozen)} frozen`;
+    return `${formatNumber(upAgents?.running ?? up)}/${formatNumber(total)} active${frozen}`;
+  };
   const pairs: Fact[] = [["lead", lead && leadOf(lead)]];
   if (coordinator !== undefined) {
     const { heldBy, term, home, backup } = coordinator;
@@ -199,7 +203,7 @@ function summaryFacts({ cluster, sector, lead, coordinator }: Inspection): Fact[
     pairs.push(["coordinator", `held by ${heldBy}, term ${formatNumber(term)}, ${stands}`]);
   }
   if (cluster !== undefined) {
-    const active = `${formatNumber(cluster.activeCount)}/${formatNumber(cluster.agentCount)} active`;
+    const active = activeOf(cluster.activeCount, cluster.agentCount);
     const weak = `${formatNumber(cluster.degradedCount)} slow, ${formatNumber(cluster.unstableCount)} unstable`;
     const [mean, p95] = [cluster.meanImpedance, cluster.p95Impedance].map(formatNumber);
     pairs.push(
@@ -210,7 +214,7 @@ function summaryFacts({ cluster, sector, lead, coordinator }: Inspection): Fact[
     );
   }
   if (sector !== undefined) {
-    const active = `${formatNumber(sector.activeAgents)}/${formatNumber(sector.totalAgents)} active`;
+    const active = activeOf(sector.activeAgents, sector.totalAgents);
     pairs.push(
       ["sector", `${active}, mean impedance ${formatNumber(sector.meanImpedance)}`],
       ["healthiest", sector.healthiestCluster ?? "not known yet"],

@@ -2,7 +2,7 @@
 import { expect, onTestFinished } from "vitest";
 import { type Dashboard, DESK, PHONE, shareBrowser } from "../support/dashboard.ts";
 import { newDirectory, openMesh } from "../support/embedded.ts";
-import { readyValue } from "../support/mesh.ts";
+import { agentModule, readyValue } from "../support/mesh.ts";
 import { testWith } from "../support/programs.ts";
 import { dailySchedule, runDaysAhead } from "../support/wrong-date.ts";
 
@@ -200,6 +200,18 @@ test("the map leads to a region, which names its failing agents and its breaker,
   await dashboard.reads("#dialog pre", /^Plan for/);
   await dashboard.confirm(/Circuit breaker reset/);
   await dashboard.reads("#agent", "Breakerclosed");
+});
+
+test("a region's panel names a stuck agent, and does not count a frozen role as active", async () => {
+  const tree = { office: { agents: { till: 3, clerk: 1 } } };
+  const { mesh, dashboard } = await open({ agent: agentModule("office"), tree, schedules: {} });
+  onTestFinished(() => mesh.stop({ deadlineMs: 0 }));
+  for (const message of ["hang", "state"]) mesh.tell("office/clerk", message);
+  await expect.poll(() => mesh.status().stalled, { timeout: 50_000 }).toBeDefined();
+  await dashboard.find("office");
+  await dashboard.reads("#agent", /Failing agents.*office\/clerk.*stuck.*finished no message/);
+  await mesh.freeze("office/till");
+  await dashboard.reads("#agent", "1 of 4 active, 3 frozen");
 });
 
 test("the status has the colours of health, and a stopped mesh dims the page", async () => {

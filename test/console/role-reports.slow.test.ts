@@ -18,6 +18,7 @@ test("no status counts the agents of a frozen role as active", async () => {
   expect(await run("status")).toContain("Agents: 2 / 6 active (33.3%), 4 frozen");
   expect(await run("status line-1")).toContain("- 1/3 agents active\n- 2 frozen");
   expect(await run("status job")).toContain("- 0/4 agents active\n- 4 frozen");
+  expect(await run("inspect line-1")).toContain("1/3 active, 2 frozen");
   await run("thaw job");
   expect(await run("status")).toContain("Agents: 6 / 6 active (100.0%) ");
 });

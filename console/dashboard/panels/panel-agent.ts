@@ -4,7 +4,7 @@ import { byId, element, fill, link, note, reveal } from "../dom.ts";
 import { regionsAbove } from "../layout.ts";
 import { isStale } from "../link-state.ts";
 import type { DashboardSession } from "../session.ts";
-import { count, milliseconds, share, signedMilliseconds } from "../words.ts";
+import { count, frozenNote, milliseconds, share, signedMilliseconds } from "../words.ts";
 import { type AvoidedRoute, showActions } from "./agent-actions.ts";
 import { type AgentDetails, detailsOf } from "./agent-details.ts";
 import { type RegionPage, regionDetails } from "./region-details.ts";
@@ -25,6 +25,8 @@ interface Inspection {
   readonly kind: string;
   /** The freezes that pause it; absent if there are none. */
   readonly frozen?: readonly unknown[];
+  /** Of a cluster's or sector's agents that are up; absent if none is frozen. */
+  readonly upAgents?: { readonly frozen: number; readonly running: number };
   readonly health?: {
     readonly downReason?: string;
     readonly probeStatus?: number;
@@ -219,15 +221,19 @@ function contentOf(found: Inspection, details: readonly HTMLElement[]): HTMLElem
 }
 
 /** A cluster or a sector is described by its agents, not by the row of its lead or coordinator. */
-function groupFacts({ worker, cluster, sector, frozen }: Inspection): string[][] {
+function groupFacts({ worker, cluster, sector, frozen, upAgents }: Inspection): string[][] {
   const group = cluster ?? sector;
   if (group === undefined) return [["worker", worker]];
   const active = cluster?.activeCount ?? sector?.activeAgents;
   const total = cluster?.agentCount ?? sector?.totalAgents;
+  const agents =
+    frozen === undefined
+      ? `${count(upAgents?.running ?? active)} of ${count(total)} active${frozenNote(upAgents?.frozen)}`
+      : `${count(active)} of ${count(total)} frozen`;
   return [
     ...(frozen === undefined ? [] : [["state", "frozen"]]),
     ["worker", worker],
-    ["agents", `${count(active)} of ${count(total)} ${frozen === undefined ? "active" : "frozen"}`],
+    ["agents", agents],
     ["mean impedance", `${count(group.meanImpedance)} of 1,000`],
     ["slowest", (cluster === undefined ? sector?.sickestCluster : cluster.slowestAgent) ?? "–"],
   ];

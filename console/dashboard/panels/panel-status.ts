@@ -3,7 +3,7 @@ import { byId, element, fill, note } from "../dom.ts";
 import type { Status, Worker } from "../model.ts";
 import { table } from "../tables.ts";
 import type { FeedHealth } from "../wire.ts";
-import { count, duration, share } from "../words.ts";
+import { count, duration, frozenNote, share } from "../words.ts";
 
 /** The style of each grade of `health`. */
 const TONES = { ok: "", attention: "poor", critical: "bad" } as const;
@@ -80,10 +80,6 @@ export function showStatus(status: Status, health: FeedHealth | undefined, nowMs
 function worstOf(findings: FeedHealth): keyof typeof TONES {
   if (findings.some(({ grade }) => grade === "critical")) return "critical";
   return findings.length > 0 ? "attention" : "ok";
-}
-
-function frozenNote(frozen: number | undefined): string {
-  return frozen === undefined ? "" : `, ${count(frozen)} frozen`;
 }
 
 function childFacts({ children, upChildren }: Status): HTMLElement[] {

@@ -23,6 +23,19 @@ interface Barrier {
   readonly what: string;
 }
 
+/** An agent that needs attention, in the same result. */
+interface Concern {
+  readonly address: string;
+  readonly problem: string;
+  readonly what: string;
+}
+
+/** The fields of the result of `status` that the panel reads. */
+interface RegionStatus {
+  readonly barriers: readonly Barrier[];
+  readonly concerns?: readonly Concern[];
+}
+
 /** What the details need of the page. */
 export interface RegionPage {
   readonly size: MeshSize;
@@ -38,19 +51,29 @@ export async function regionDetails(
   address: string,
   page: RegionPage,
 ): Promise<HTMLElement[]> {
-  const [{ barriers }, worst] = await Promise.all([
-    session.look<{ barriers: readonly Barrier[] }>("status", { target: address }),
+  const [{ barriers, concerns = [] }, worst] = await Promise.all([
+    session.look<RegionStatus>("status", { target: address }),
     session.look<Member[]>("agents", { within: address, worst: true, limit: MAX_FAILING + 1 }),
   ]);
-  const failing = worst.filter(
+  const failed = worst.filter(
     ({ downReason, isUnprobed, lastError }) =>
       (downReason !== undefined && !isUnprobed) ||
       (lastError !== undefined && page.nowMs() - lastError.atMs < RECENT_MS),
   );
+  // A stuck agent is neither down nor has an error, so only the status knows of it.
+  const stuck = concerns.filter(({ problem }) => problem === "stuck");
+  const failing = [
+    ...stuck.map(({ address, what }) =>
+      failingRow(address, element("span", { class: "bad" }, "stuck"), what, page),
+    ),
+    ...failed
+      .filter(({ agentId }) => !stuck.some(({ address }) => address === agentId))
+      .map((member) => memberRow(member, page)),
+  ];
   const breakers = barriers.filter(({ state }) => state === "OPEN" || state === "HALF_OPEN");
   const freezes = barriers.filter(({ state }) => state === "FROZEN");
   const clusters = clustersIn(page.size, address).map((name) => link(name, page.open));
-  const rows = failing.slice(0, MAX_FAILING).map((member) => failingRow(member, page));
+  const rows = failing.slice(0, MAX_FAILING);
   const cut = failing.length > MAX_FAILING ? ` (the worst ${count(MAX_FAILING)})` : "";
   return [
     ...freezes.map(({ what }) => note("notice", what)),
@@ -66,13 +89,22 @@ export async function regionDetails(
   ];
 }
 
-function failingRow(member: Member, page: RegionPage): HTMLElement {
+function memberRow(member: Member, page: RegionPage): HTMLElement {
   const { agentId, downReason, operationalState, lastError } = member;
   const state = element("span", { class: downReason ? "bad" : "" }, downReason ?? operationalState);
+  return failingRow(agentId, state, lastError?.message, page);
+}
+
+function failingRow(
+  address: string,
+  state: HTMLElement,
+  evidence: string | undefined,
+  page: RegionPage,
+): HTMLElement {
   return element(
     "li",
-    { "data-key": agentId },
-    element("div", { class: "row" }, link(agentId, page.open), state),
-    lastError && note("caption what", lastError.message),
+    { "data-key": address },
+    element("div", { class: "row" }, link(address, page.open), state),
+    evidence === undefined ? undefined : note("caption what", evidence),
   );
 }
