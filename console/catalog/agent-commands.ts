@@ -10,12 +10,14 @@ import {
   type ImpedanceClass,
 } from "../../base/coordination/topology/impedance-class.ts";
 import { wallClock } from "../../base/platform/clock.ts";
+import { childrenOfExport } from "../command/agent-names.ts";
 import { type BlastRadius, workersOf } from "../command/blast-radius.ts";
 import { type MeshCommand, meshCommand, type Parameter } from "../command/command.ts";
 import { isNameIn } from "../command/named-call.ts";
 import { choiceOption, countOption, flagOption, textOption } from "../command/parameters.ts";
 import { choice, text } from "../command/values.ts";
 import { freezeFinder, freezesOf, frozenCountsOf } from "../reports/barriers.ts";
+import { childrenWithin } from "../reports/child-counts.ts";
 import { describeFailedStarts } from "../reports/failed-starts.ts";
 import { type InspectionReport, renderInspection } from "../reports/inspection.ts";
 import { renderSilence, type Silence, silenceOfListing } from "../reports/silent-nodes.ts";
@@ -161,6 +163,18 @@ export const agentsCommand: MeshCommand = meshCommand({
   },
 });
 
+/** The notes of a dry run on the children that end when the agents at `address` restart. */
+async function endingChildren(mesh: Mesh, address: string): Promise<string[]> {
+  // A named agent has no children, and those that run an export are the restarted agents.
+  if (isNameIn(mesh, address) || (await childrenOfExport(mesh, address)).length > 0) return [];
+  const { children, silent } = await childrenWithin(mesh, address);
+  return present([
+    children &&
+      `A restart also ends ${formatCount(children.total, "spawned child", "spawned children")}.`,
+    silent && `The count of children is partial, because ${silent.join("; ")}.`,
+  ]);
+}
+
 function isDown({ downReason, isUnprobed }: ListedRow): boolean {
   return downReason !== undefined && !isUnprobed;
 }
@@ -257,10 +271,11 @@ export const restartCommand: MeshCommand = meshCommand({
     return `This deletes the state, rows, schedule and runs of ${escapeControls(agents)}. Without --reset, they stay.`;
   },
   warnings: async ({ address, restore }, mesh) => {
+    const children = await endingChildren(mesh, address);
     const unsaved = restore === undefined ? await mesh.countUnsaved(address) : 0;
-    if (unsaved === 0) return [];
+    if (unsaved === 0) return children;
     const agents = unsaved === undefined ? "any agent" : formatCount(unsaved, "agent");
-    return [`The state of ${agents} ${NO_SNAPSHOT} is lost permanently.`];
+    return [`The state of ${agents} ${NO_SNAPSHOT} is lost permanently.`, ...children];
   },
   // Not `destroys`, which would hide the dashboard's restart button from the role operate.
   need: (args) =>

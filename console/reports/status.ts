@@ -78,6 +78,8 @@ function waitingLines({ waitingOperations: waiting }: StatusDocument): string[] 
 
 /** Maximum characters of an operation's id, so that the box fits a terminal. */
 const SHOWN_ID = 24;
+/** Maximum frozen parts that the box names. */
+const SHOWN_FREEZES = 5;
 
 /** Renders the status box. */
 export function renderStatus(status: StatusDocument, style: Style): string {
@@ -95,7 +97,9 @@ export function renderStatus(status: StatusDocument, style: Style): string {
     ({ scope, sinceMs }) => `Frozen: ${style.yellow(scope)} since ${formatMoment(sinceMs)}`,
   );
   const lines = [
-    ...frozen.slice(0, 5),
+    ...frozen.slice(0, SHOWN_FREEZES),
+    frozen.length > SHOWN_FREEZES &&
+      `Frozen: and ${formatNumber(frozen.length - SHOWN_FREEZES)} more (--json lists all)`,
     `Agents: ${agents.total === 0 ? "none active" : active}`,
     ...childLines(status, style),
     ...kindLines(status.kinds, status.nodes !== undefined),

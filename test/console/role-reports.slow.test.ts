@@ -51,3 +51,22 @@ test("a listing has a child's last error, which the next child in its row does n
   await call(mesh, "line-1/site", "P9");
   expect(await failed()).toEqual([]);
 });
+
+test("a restart's dry run counts the children that would end", async () => {
+  const { mesh, run } = await open("depot", { site: 1, sensor: 1 });
+  await until("all children", () => mesh.status().children?.active === 8);
+  expect(await run("restart line-1/site --dry-run")).toContain("also ends 4 spawned children.");
+  expect(await run("restart site --dry-run")).toContain("also ends 8 spawned children.");
+  for (const target of ["sensor", "probe", "line-1/site/P1"])
+    expect(await run(`restart ${target} --dry-run`), target).toMatch(
+      /^restart: touches (?!.*ends)/s,
+    );
+  expect(await run("restart probe --dry-run")).toContain("touches 8 of 12 agents");
+});
+
+test("status counts the frozen parts that it does not list", async () => {
+  const { mesh, run } = await open("depot", { site: 1 });
+  await until("all children", () => mesh.status().children?.active === 8);
+  await mesh.freeze("probe");
+  expect(await run("status")).toContain("Frozen: and 3 more");
+});

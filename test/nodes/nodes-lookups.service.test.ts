@@ -97,3 +97,9 @@ test("no report presents the list without a silent node as the whole", async () 
   expect(status + ofAgent).not.toMatch(/No agents in quarantine|healthy/i);
   expect(down).toContain("none match on the nodes that answer, but b did not answer");
 });
+
+test("why and heal say that they have searched only this node for stuck agents", async () => {
+  const { page } = await twoNodes();
+  expect(await page("why")).toMatch(/^Nothing is stuck on node a: .*\nOnly node a was searched/);
+  expect(await page("heal auto")).toContain("Only node a was searched for stalled agents");
+});

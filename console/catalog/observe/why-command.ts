@@ -47,6 +47,8 @@ export interface WhyReport {
   readonly agents: readonly AgentWhy[];
   /** Without an address: more agents are stuck than are listed. */
   readonly isPartial?: true;
+  /** Without an address, on several nodes: this node, the only one that was searched. */
+  readonly node?: string;
   /** Classes of these agents that are assigned work which they do not finish. */
   readonly rootCauses: readonly Misassignment[];
   /** Their delegated tasks that are overdue; absent if there are none. */
@@ -97,14 +99,15 @@ export const whyCommand: MeshCommand = meshCommand({
       ...(paused.length > 0 && { paused }),
       ...(avoided.length > 0 && { avoided }),
       ...(isPartial && { isPartial }),
+      ...(given === undefined && mesh.nodes && { node: mesh.nodes.status().name }),
       agents: reports,
       rootCauses: causes
         .map((cause) => ({ ...cause, agents: cause.agents.filter((one) => agents.includes(one)) }))
         .filter((cause) => cause.agents.length > 0),
     };
   },
-  render: ({ agents, rootCauses, paused = [], avoided = [], isPartial }, style) =>
-    [
+  render: ({ agents, rootCauses, paused = [], avoided = [], isPartial, node }, style) => {
+    const found = [
       ...agents.flatMap((why) => [
         renderWhy(why, style),
         ...paused
@@ -114,8 +117,15 @@ export const whyCommand: MeshCommand = meshCommand({
       ]),
       ...rootCauses.map((cause) => renderCause(cause, style)),
       ...(isPartial ? ["More agents wait; these have waited longest. See top --sort queue."] : []),
-    ].join("\n") ||
-    "Nothing is stuck: no worker is blocked, no turn has waited 5 s, and no agent falls behind.",
+    ].join("\n");
+    const where = node === undefined ? "" : ` on node ${node}`;
+    return present([
+      found ||
+        `Nothing is stuck${where}: no worker is blocked, no turn has waited 5 s, and no agent falls behind.`,
+      node !== undefined &&
+        `Only node ${node} was searched; name an agent, or run why on the other nodes.`,
+    ]).join("\n");
+  },
 });
 
 async function stuckAgents(mesh: Mesh): Promise<AgentWhy[]> {
