@@ -65,7 +65,10 @@ export function roleFreezes(freezer: Freezer, nodes: NodeClient, topology: Topol
       await unpublish(scope);
       const replies = await nodes.askOthers("freeze.thaw-role", [scope], waitsMs);
       const thawed = answered(replies).flatMap(({ value }) => value ?? []);
-      const silent = replies.find(({ error }) => error !== undefined);
+      // A node that has left meanwhile keeps no agent frozen.
+      const silent = replies.find(
+        ({ node, error }) => error !== undefined && nodes.others.includes(node),
+      );
       // If no node has it, the local thaw says so.
       if (isHeld(scope) || (thawed.length === 0 && silent === undefined))
         thawed.push(await freezer.thaw(scope));
