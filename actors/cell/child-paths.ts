@@ -28,6 +28,11 @@ export function rowOfChildPath(view: ThreadView, path: string): number {
   const { topology, registry, childNames } = view;
   const home = homeOfChildPath(topology, path);
   if (home < 0) return -1;
+  if (view.placement[home] === 0)
+    throw new UnknownActorError(
+      path,
+      `a child on this node: ${addressIn(view, home)} does not run here, so use the name that mesh.resolveName gives`,
+    );
   const slash = path.lastIndexOf("/");
   const children = childRows(view, (row) => row === home);
   const named = children.filter((row) => childNames.suffixOf(row) === path.slice(slash));

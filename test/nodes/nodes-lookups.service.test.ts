@@ -38,6 +38,7 @@ async function twoNodes(log = "silent") {
 test("a node that stops does not report another's agents as unknown or missing", async () => {
   const { a, far } = await twoNodes();
   await expect(a.resolveName(`${far}/site/P9`)).rejects.toBeInstanceOf(UnknownActorError);
+  await expect(a.ask(`${far}/site/P1`, 1)).rejects.toThrow("mesh.resolveName");
   await expectRightAtStop(a, far);
 });
 
