@@ -3,7 +3,7 @@ import { hasContent, roleNamed, type Span, type Word, wordsIn } from "./plain-wo
 
 const AGENTS = /^(?:agents?|ones)$/;
 /** These stand for agents too, but no adjective precedes them. */
-const WHOEVER = /^(?:(?:every|any)(?:thing|one|body)|those)$/;
+const INDEFINITE = /^(?:(?:every|any)(?:thing|one|body)|those)$/;
 const ARTICLE = /^(?:the|all|my|our|those|these)$/;
 const PRONOUN = /^(?:they|them|those|these)$/;
 const RELATIVE = /^(?:that|which|who|whose|where|with|without|having)$/;
@@ -29,7 +29,7 @@ export function descriptionsIn(clause: string, roles: readonly string[]): readon
     AGENTS.test(word.text) || roleNamed(word, roles) !== undefined;
   return words.flatMap((noun, at) => {
     const following = tailsOf(words.slice(at + 1));
-    if (!isNoun(noun)) return WHOEVER.test(noun.text) ? following : [];
+    if (!isNoun(noun)) return INDEFINITE.test(noun.text) ? following : [];
     const before = words[at - 1];
     const isAdjective = at > 0 && hasContent(before) && before !== verb && !isNoun(before);
     return isAdjective ? [before, ...following] : following;

@@ -104,3 +104,12 @@ test("why and heal say that they have searched only this node for stuck agents",
   expect(await page("why")).toMatch(/^Nothing is stuck on node a: .*\nOnly node a was searched/);
   expect(await page("heal auto")).toContain("Only node a was searched for stalled agents");
 });
+
+test("another node's log is read by its name, and never replaced by this node's", async () => {
+  const { a } = await twoNodes();
+  expect(await a.nodes.logsOf("b")).toEqual([]);
+  await expect(a.nodes.logsOf(undefined)).rejects.toMatchObject({ code: "MESH_INVALID_OPTION" });
+  await expect(a.nodes.logsOf("c")).rejects.toMatchObject(SILENT);
+  await a.stop();
+  await expect(a.nodes.logsOf("b")).rejects.toMatchObject({ code: "MESH_NOT_JOINED" });
+});

@@ -200,7 +200,10 @@ export interface Nodes {
   status(): NodesStatus;
   /** Name of the node that runs an address's sector; undefined if no node does, or the address has no sector. */
   hostOf(address: string): string | undefined;
-  /** `mesh.logs()` of the node with this name. Rejects with MESH_NODE_SILENT if it is not live or does not answer. */
+  /**
+   * `mesh.logs()` of the node with this name. Rejects with MESH_NODE_SILENT if it is not live or does not answer within 2 s, with
+   * MESH_NOT_JOINED after this node has stopped, and with InvalidOptionError if the name is no string.
+   */
   logsOf(node: string): Promise<readonly LogEntry[]>;
   /** Recent changes made from any node's console, in the console's own format, so that `undo` works on every node. */
   readonly changes: readonly unknown[];
