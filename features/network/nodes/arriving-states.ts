@@ -1,5 +1,9 @@
 import type { RestoreCheck } from "../../../base/api/mesh/node-api.ts";
-import { isUnrestored, staysDown } from "../../../base/coordination/registry/agent-state.ts";
+import {
+  isUnrestored,
+  STARTING,
+  staysDown,
+} from "../../../base/coordination/registry/agent-state.ts";
 import { isNamedRow, namedRowsOf } from "../../../base/coordination/topology/topology.ts";
 import type { SectorStart } from "./gateway/sector-migration.ts";
 import type { NodeParts } from "./node-parts.ts";
@@ -19,12 +23,16 @@ export interface ArrivingStatesPorts
 
 /**
  * Keeps a release whose `restore` always throws out of service. A node gets its fixed agents' states from other nodes,
- * so it waits for its share of them before its start succeeds. A node that has started without sectors is checked at its first ones.
+ * so it waits for its share of them before its start succeeds. A node whose start does not get them in time is checked at its first sectors.
  */
 export class ArrivingStates {
   readonly #ports: ArrivingStatesPorts;
   /** By sector: the fixed agents that came with a state which their last node could use. */
   readonly #stored = new Map<number, readonly number[]>();
+  /** The same for the sectors in which some of those agents are still starting. An agent counts only once it has started. */
+  readonly #starting = new Map<number, readonly number[]>();
+  /** Whether any sector's agents have started here. */
+  #hasStartedSector = false;
   /** The agents that could not be restored in the sectors that have arrived since the last check. */
   #unchecked: number[] = [];
   /** The agents that have failed the check, and are still unrestored here. */
@@ -32,7 +40,7 @@ export class ArrivingStates {
   /** Set once the check at the start has passed. */
   #check: RestoreCheck | undefined;
   #isChecking = false;
-  /** Whether the node has started without sectors, and none has arrived since. */
+  /** Whether the node has started without running sectors, and none has arrived since. */
   #isStandby = false;
   /** Whether the node has given up its sectors, and takes no more. */
   hasWithdrawn = false;
@@ -48,46 +56,67 @@ export class ArrivingStates {
 
   /** Whether every state that has arrived has been checked, and the check has passed. */
   get hasPassed(): boolean {
-    const isCurrent = this.#unchecked.length === 0 && !this.#isChecking;
+    const isCurrent = this.#starting.size + this.#unchecked.length === 0 && !this.#isChecking;
     return this.#check !== undefined && isCurrent && !this.isFailing;
   }
 
-  /** Call when a sector's agents have started. `unrestored` are those that its last node could not restore either. */
+  /** Call when a sector's agents have been told to start. `unrestored` are those that its last node could not restore either. */
   onArrival(sector: number, start: SectorStart, unrestored: readonly number[]): void {
-    if (typeof start === "string") return;
+    if (typeof start === "string") {
+      this.#hasStartedSector = true;
+      return;
+    }
     const { topology, registry } = this.#ports.endpoint;
     const excused = new Set(unrestored);
     const agents = start
       .flatMap(({ states }) => states.map(([agent]) => agent))
       .filter((agent) => !isNamedRow(topology, agent) && !excused.has(agent))
       .filter((agent) => !staysDown(registry, agent));
-    this.#stored.set(sector, agents);
-    this.#unchecked = this.#unchecked.concat(agents.filter(this.#isUnrestoredHere));
+    this.#stored.delete(sector);
+    this.#starting.set(sector, agents);
+    this.#collectStarted();
+  }
+
+  #collectStarted(): void {
+    for (const [sector, agents] of this.#starting) {
+      if (agents.some(this.#isStartingHere)) continue;
+      this.#starting.delete(sector);
+      this.#stored.set(sector, agents);
+      this.#unchecked = this.#unchecked.concat(agents.filter(this.#isUnrestoredHere));
+      this.#hasStartedSector = true;
+    }
+  }
+
+  /** Whether every sector runs on some node, and the stored agents of this node's have started or failed to. */
+  #haveAllStarted(): boolean {
+    this.#collectStarted();
+    return this.#starting.size === 0 && this.#ports.isSettled();
   }
 
   /** Waits for this node's share of the sectors, and rejects as `check` does. Later arrivals get the same check. */
   async checkAtStart(check: RestoreCheck, signal: AbortSignal | undefined): Promise<void> {
-    const { endpoint, leases, config, clock, wait, drainMs, isSettled } = this.#ports;
+    const { endpoint, leases, config, clock, wait, drainMs } = this.#ports;
     const hasFixedAgents = namedRowsOf(endpoint.topology, 0).from > 0;
     const endMs = clock.nowMs() + drainMs + SHARE_MS;
     while (hasFixedAgents && config.current.frozen === null && clock.nowMs() < endMs) {
       signal?.throwIfAborted();
-      if (!leases.isOwedSectors && isSettled()) break;
+      if (this.#haveAllStarted() && !leases.isOwedSectors) break;
       await wait(POLL_MS);
     }
     this.#unchecked = [];
-    this.#isStandby = leases.held === 0;
+    this.#isStandby = leases.held === 0 || !this.#hasStartedSector;
     await check([...this.#stored.values()].flat());
     this.#check = check;
   }
 
   /** Called several times per lease. */
   poll(): void {
-    const { leases, isSettled } = this.#ports;
+    const { leases } = this.#ports;
     if (!this.#failed.every(this.#isUnrestoredHere)) this.#failed = [];
     if (this.#check === undefined || this.#isChecking) return;
-    if (!(this.#isStandby && leases.held > 0) && this.#unchecked.length === 0) return;
-    if (!isSettled()) return;
+    const hasNews = this.#starting.size + this.#unchecked.length > 0;
+    if (!(this.#isStandby && leases.held > 0) && !hasNews) return;
+    if (!this.#haveAllStarted()) return;
     if (this.#unchecked.length > 0) void this.#checkLater(this.#check, this.#isStandby);
     this.#isStandby = false;
   }
@@ -110,9 +139,14 @@ export class ArrivingStates {
     this.#isChecking = false;
   }
 
-  readonly #isUnrestoredHere = (agent: number): boolean => {
+  #isHere(agent: number): boolean {
     const { endpoint } = this.#ports;
-    const sector = Math.floor(agent / endpoint.topology.agentsPerSector);
-    return endpoint.isHere(sector) && isUnrestored(endpoint.registry, agent);
-  };
+    return endpoint.isHere(Math.floor(agent / endpoint.topology.agentsPerSector));
+  }
+
+  readonly #isStartingHere = (agent: number): boolean =>
+    this.#isHere(agent) && this.#ports.endpoint.registry.state[agent] === STARTING;
+
+  readonly #isUnrestoredHere = (agent: number): boolean =>
+    this.#isHere(agent) && isUnrestored(this.#ports.endpoint.registry, agent);
 }
