@@ -102,18 +102,25 @@ test("a node that has started without sectors hands back the first that it canno
   expect(isReady(bad)).toBe(false);
 }, 120_000);
 
-test("a node hands back its first sectors although their agents fail long after its start", async () => {
-  const { start, dose, untilDoses } = await newPlant(2);
-  const good = await start("good", GOOD);
-  await dose(good);
-  // Longer than a node waits for its share, and than main waits for a worker's answer.
-  const late =
-    "(state) => new Promise((go) => setTimeout(go, 12_000)).then(() => state.settings.limit)";
-  const bad = await start("bad", late);
-  await until("the outage", () => !isReady(bad), 30_000);
-  expect(bad.nodes.status().outage).toEqual({ of: "restore", isLocal: true });
-  await untilDoses(good, 1);
-}, 120_000);
+test.for([
+  ["alone", {}],
+  ["beside a sector that starts at once", { office: { clusters: 4, agents: { meter: 1 } } }],
+])(
+  "a node hands back its first sectors although their agents fail long after its start, %s",
+  { timeout: 120_000 },
+  async ([, others]) => {
+    const { start, dose, untilDoses } = await newPlant(2, others);
+    const good = await start("good", GOOD);
+    await dose(good);
+    // Longer than main's wait for a worker's answer (10 s) and the node's wait for its share (7 s), which can follow it.
+    const late =
+      "(state) => new Promise((go) => setTimeout(go, 25_000)).then(() => state.settings.limit)";
+    const bad = await start("bad", late);
+    await until("the outage", () => !isReady(bad), 30_000);
+    expect(bad.nodes.status().outage).toEqual({ of: "restore", isLocal: true });
+    await untilDoses(good, 1);
+  },
+);
 
 test("a node that serves other stored agents stays ready when one role cannot be restored", async () => {
   const { start } = await newPlant(1, { office: { clusters: 3, agents: { meter: 1 } } });

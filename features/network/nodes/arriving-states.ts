@@ -40,7 +40,7 @@ export class ArrivingStates {
   /** Set once the check at the start has passed. */
   #check: RestoreCheck | undefined;
   #isChecking = false;
-  /** Whether the node has started without running sectors, and none has arrived since. */
+  /** Whether the node has started before all of its first sectors had, and they have not been checked since. */
   #isStandby = false;
   /** Whether the node has given up its sectors, and takes no more. */
   hasWithdrawn = false;
@@ -103,8 +103,9 @@ export class ArrivingStates {
       if (this.#haveAllStarted() && !leases.isOwedSectors) break;
       await wait(POLL_MS);
     }
+    const hasShare = this.#haveAllStarted() && this.#hasStartedSector && leases.held > 0;
+    this.#isStandby = !hasShare;
     this.#unchecked = [];
-    this.#isStandby = leases.held === 0 || !this.#hasStartedSector;
     await check([...this.#stored.values()].flat());
     this.#check = check;
   }
