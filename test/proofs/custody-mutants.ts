@@ -19,7 +19,7 @@ export const custodyMutants: readonly Mutant[] = [
     edits: [
       {
         file: "actors/cell/checkpoints.js",
-        from: "stamp(slot, SlotState.CHECKPOINT, counters.cycle)",
+        from: "stamp(slot, SlotState.CHECKPOINT, this.#thread.counters.cycle)",
         to: "stamp(slot, SlotState.CHECKPOINT, 0)",
       },
     ],

@@ -54,8 +54,8 @@ const LOADED = [
   "mailbox/copy.js",
   "mailbox/slabs.js",
   "mailbox/custody.js",
-  "coordination/registry/agent-state.js",
-  "platform/promises.js",
+  "base/coordination/registry/agent-state.js",
+  "base/platform/promises.js",
   "actors/thread/commit-size.js",
   "actors/thread/context.js",
   "runtime/dispatch/dispatcher.js",
@@ -86,9 +86,9 @@ export function custodyProtocol(
     "actors/messaging/closed-mailboxes.js": { ClosedMailboxes: Object },
     "actors/messaging/embargoed-tells.js": { EmbargoedTells: Object },
     "mailbox/overflow-store.js": { isOverflowed: () => false },
-    "api/actor/errors.js": { MeshError: Error },
-    "coordination/registry/profile.js": { observeHop: () => {} },
-    "coordination/registry/registry.js": { rowsInUse: ({ rows }: { rows: number }) => rows },
+    "base/api/actor/errors.js": { MeshError: Error },
+    "base/coordination/registry/profile.js": { observeHop: () => {} },
+    "base/coordination/registry/registry.js": { rowsInUse: ({ rows }: { rows: number }) => rows },
   };
   const load = steppedCode(stepper, LOADED, [...SMALLER, ...mutant], stubs);
   const code: Module = Object.assign({}, ...LOADED.map((file) => load(file)));
@@ -233,7 +233,7 @@ function dispatcherOf(parts: Parts): Module {
   thread.dirty = false;
   dispatcher.outbox = {
     unsent: { retry: () => 0, hold() {}, releaseHeld() {}, adopt() {} },
-    posts: { sendResponses() {} },
+    posts: { sendResponses() {}, stageEvents: () => 0 },
   };
   dispatcher.turnRunner = { burst: { unnoted: { isEmpty: true } } };
   // Nothing comes from other nodes.
@@ -275,6 +275,8 @@ function dispatcherOf(parts: Parts): Module {
   dispatcher.lifecycle = {
     stopper: { holdForRestore: () => false },
     startTells: { setRecovered() {} },
+    // The mesh has no members.
+    roster: { adopt: same },
   };
   dispatcher.inbox = new code.Inbox(dispatcher);
   // Its one agent has neither timers nor children.
