@@ -122,6 +122,24 @@ test.for([
   },
 );
 
+test("one unreadable state refuses no node while the role's other agents are still starting", async () => {
+  const { start, dose, pumps } = await newPlant(4);
+  const good = await start("good", GOOD);
+  await dose(good);
+  const slowAfterFirst = `(state) => {
+    if (globalThis.hasFailed) return new Promise((go) => setTimeout(go, 25_000, state));
+    globalThis.hasFailed = true;
+    throw new Error("unreadable");
+  }`;
+  const next = await start("next", slowAfterFirst);
+  const own = pumps.filter((pump) => next.nodes.hostOf(pump) === "next");
+  expect(own).toHaveLength(2);
+  const doses = () => Promise.any(own.map((pump) => call(next, pump, {}))).catch(() => {});
+  expect(await until("the slow restore", doses, 40_000)).toMatchObject({ doses: 1 });
+  expect(next.status().unrestored.count).toBe(1);
+  expect(isReady(next)).toBe(true);
+}, 120_000);
+
 test("a node that serves other stored agents stays ready when one role cannot be restored", async () => {
   const { start } = await newPlant(1, { office: { clusters: 3, agents: { meter: 1 } } });
   const nodes = { a: await start("a", BAD), b: await start("b", BAD) };

@@ -29,18 +29,16 @@ export class ArrivingStates {
   readonly #ports: ArrivingStatesPorts;
   /** By sector: the fixed agents that came with a state which their last node could use. */
   readonly #stored = new Map<number, readonly number[]>();
-  /** The same for the sectors in which some of those agents are still starting. An agent counts only once it has started. */
-  readonly #starting = new Map<number, readonly number[]>();
-  /** Whether any sector's agents have started here. */
-  #hasStartedSector = false;
-  /** The agents that could not be restored in the sectors that have arrived since the last check. */
+  /** Those of them that are still starting. The check counts them as restored, and is repeated if one fails. */
+  #starting: readonly number[] = [];
+  /** The agents that could not be restored since the last check. */
   #unchecked: number[] = [];
   /** The agents that have failed the check, and are still unrestored here. */
   #failed: readonly number[] = [];
   /** Set once the check at the start has passed. */
   #check: RestoreCheck | undefined;
   #isChecking = false;
-  /** Whether the node has started before all of its first sectors had, and they have not been checked since. */
+  /** Whether the node has started before the agents of its first sectors had, and they have not all been checked since. */
   #isStandby = false;
   /** Whether the node has given up its sectors, and takes no more. */
   hasWithdrawn = false;
@@ -56,70 +54,62 @@ export class ArrivingStates {
 
   /** Whether every state that has arrived has been checked, and the check has passed. */
   get hasPassed(): boolean {
-    const isCurrent = this.#starting.size + this.#unchecked.length === 0 && !this.#isChecking;
+    const isCurrent = this.#starting.length + this.#unchecked.length === 0 && !this.#isChecking;
     return this.#check !== undefined && isCurrent && !this.isFailing;
   }
 
   /** Call when a sector's agents have been told to start. `unrestored` are those that its last node could not restore either. */
   onArrival(sector: number, start: SectorStart, unrestored: readonly number[]): void {
-    if (typeof start === "string") {
-      this.#hasStartedSector = true;
-      return;
-    }
+    if (typeof start === "string") return;
     const { topology, registry } = this.#ports.endpoint;
     const excused = new Set(unrestored);
     const agents = start
       .flatMap(({ states }) => states.map(([agent]) => agent))
       .filter((agent) => !isNamedRow(topology, agent) && !excused.has(agent))
       .filter((agent) => !staysDown(registry, agent));
-    this.#stored.delete(sector);
-    this.#starting.set(sector, agents);
+    this.#stored.set(sector, agents);
+    this.#starting = this.#starting.concat(agents);
     this.#collectStarted();
   }
 
   #collectStarted(): void {
-    for (const [sector, agents] of this.#starting) {
-      if (agents.some(this.#isStartingHere)) continue;
-      this.#starting.delete(sector);
-      this.#stored.set(sector, agents);
-      this.#unchecked = this.#unchecked.concat(agents.filter(this.#isUnrestoredHere));
-      this.#hasStartedSector = true;
-    }
+    // In this order, because a worker may end a start between the two passes.
+    const agents = this.#starting;
+    this.#starting = agents.filter(this.#isStartingHere);
+    this.#unchecked = this.#unchecked.concat(agents.filter(this.#isUnrestoredHere));
   }
 
-  /** Whether every sector runs on some node, and the stored agents of this node's have started or failed to. */
-  #haveAllStarted(): boolean {
-    this.#collectStarted();
-    return this.#starting.size === 0 && this.#ports.isSettled();
+  /** Whether the node has sectors, none is moving, and their stored agents have started or failed to. */
+  get #isServing(): boolean {
+    const { leases, isSettled } = this.#ports;
+    return leases.held > 0 && this.#starting.length === 0 && isSettled();
   }
 
   /** Waits for this node's share of the sectors, and rejects as `check` does. Later arrivals get the same check. */
   async checkAtStart(check: RestoreCheck, signal: AbortSignal | undefined): Promise<void> {
-    const { endpoint, leases, config, clock, wait, drainMs } = this.#ports;
+    const { endpoint, leases, config, clock, wait, drainMs, isSettled } = this.#ports;
     const hasFixedAgents = namedRowsOf(endpoint.topology, 0).from > 0;
     const endMs = clock.nowMs() + drainMs + SHARE_MS;
     while (hasFixedAgents && config.current.frozen === null && clock.nowMs() < endMs) {
       signal?.throwIfAborted();
-      if (this.#haveAllStarted() && !leases.isOwedSectors) break;
+      if (!leases.isOwedSectors && isSettled() && this.#starting.length === 0) break;
       await wait(POLL_MS);
+      this.#collectStarted();
     }
-    const hasShare = this.#haveAllStarted() && this.#hasStartedSector && leases.held > 0;
-    this.#isStandby = !hasShare;
     this.#unchecked = [];
+    this.#isStandby = !this.#isServing;
     await check([...this.#stored.values()].flat());
     this.#check = check;
   }
 
   /** Called several times per lease. */
   poll(): void {
-    const { leases } = this.#ports;
     if (!this.#failed.every(this.#isUnrestoredHere)) this.#failed = [];
     if (this.#check === undefined || this.#isChecking) return;
-    const hasNews = this.#starting.size + this.#unchecked.length > 0;
-    if (!(this.#isStandby && leases.held > 0) && !hasNews) return;
-    if (!this.#haveAllStarted()) return;
-    if (this.#unchecked.length > 0) void this.#checkLater(this.#check, this.#isStandby);
-    this.#isStandby = false;
+    this.#collectStarted();
+    if (this.#unchecked.length > 0 && this.#ports.isSettled())
+      void this.#checkLater(this.#check, this.#isStandby);
+    if (this.#isStandby && this.#isServing) this.#isStandby = false;
   }
 
   async #checkLater(check: RestoreCheck, wasStandby: boolean): Promise<void> {
@@ -131,7 +121,7 @@ export class ArrivingStates {
     } catch (error) {
       // A node that has served stays in service. If all nodes had the mistake, each would otherwise leave it in turn.
       if (wasStandby) this.#failed = agents;
-      this.hasWithdrawn = wasStandby && leases.hasSuccessor;
+      this.hasWithdrawn ||= wasStandby && leases.hasSuccessor;
       if (this.hasWithdrawn) leases.drain();
       const readiness = this.isFailing ? "is not ready" : "serves the others";
       const effect = this.hasWithdrawn ? "hands its sectors back" : readiness;
