@@ -11,7 +11,7 @@ import { Person } from "../support/person.ts";
 
 const { COMMANDS } = await built("console/cli/commands.js");
 const { runOnMesh } = await built("console/command/line.js");
-const { KeyStore } = await built("trust/keys/key-store.js");
+const { KeyStore } = await built("base/trust/keys/key-store.js");
 const NEAR = "sector-1/cluster-1/agent-1";
 const FAR = "sector-4/cluster-1/agent-1";
 /** On the same thread as the first. */
