@@ -267,6 +267,8 @@ export interface MeshCommand extends Omit<AnyMeshSpec, "changed"> {
   /** The lowest role that can use every action of the command. */
   readonly role: Role;
   run(session: MeshSession, args: Given): Promise<unknown>;
+  /** Like `run`, for arguments that {@link withResolvedNames} has resolved. */
+  runResolved(session: MeshSession, args: Given): Promise<unknown>;
   failed(data: unknown): boolean;
   /** Whether it may add an entry to the undo history. {@link changed} tells whether it did. */
   isUndoable(args: Given): boolean;
@@ -331,6 +333,7 @@ export function meshCommand<const P extends Parameters, Data>(
     role: destroys ? "admin" : changes === false ? leastRole : "operate",
     run: (session, given) =>
       withResolvedNames(session.mesh, spec, given, (args) => runOrPlan(session, args)),
+    runResolved: runOrPlan,
     withoutMesh: (dataDir, args, session) =>
       isPlanned(args) ? undefined : spec.withoutMesh?.(dataDir, args, session),
     render: (given, style) => {

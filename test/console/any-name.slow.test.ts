@@ -104,6 +104,23 @@ test.each([
   120_000,
 );
 
+test("what-if selects the agents that its line would", async () => {
+  const { mesh, run, json } = await depots();
+  await mesh.route.avoid(MEMBER);
+  expect((await run(`route avoid ${CHILD}`)).code).toBe(0);
+  await mesh.freeze("probe");
+  await mesh.freeze("depot-rome/site");
+  const whatIf = (select) => `what-if "cascade observe --select ${select}"`;
+  const selections = ["all", "sensor", "depot-oslo", "sensor-SN8,depot-oslo/site"];
+  for (const [nth, select] of selections.entries()) {
+    // A site takes the message for the name of a new probe.
+    const { selected, ready } = await json(`cascade observe Q${nth} --select ${select}`);
+    expect(await json(whatIf(select)), select).toMatchObject({ last: { selected, ready } });
+  }
+  expect((await run(whatIf(CHILD))).text).toContain("operations select no children");
+  expect((await run(whatIf("SN7"))).text).toContain(`it is the key of ${MEMBER}`);
+}, 180_000);
+
 test("keys takes the names of a tree while the mesh is stopped", async () => {
   const { mesh, dataDir, run, json } = await depots();
   await run("keys init");

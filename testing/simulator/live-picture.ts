@@ -1,10 +1,15 @@
 import { MeshError } from "../../base/api/actor/errors.ts";
 import type { Mesh } from "../../base/api/mesh/mesh-api.ts";
-import type { AvoidedRoute } from "../../base/api/mesh/operation-api.ts";
+import type { AgentSelection, AvoidedRoute } from "../../base/api/mesh/operation-api.ts";
 import type { OperationalState } from "../../base/coordination/registry/agent-state.ts";
 import type { OperatingMode } from "../../base/coordination/safeguards/operating-mode.ts";
-import { addressOf, indexOfAddress } from "../../base/coordination/topology/address.ts";
-import type { TopologyOptions } from "../../base/coordination/topology/topology.ts";
+import {
+  indexOfAddress,
+  isTreeSelection,
+  numericAddressOf,
+} from "../../base/coordination/topology/address.ts";
+import { IMPEDANCE_CLASSES } from "../../base/coordination/topology/impedance-class.ts";
+import type { Topology, TopologyOptions } from "../../base/coordination/topology/topology.ts";
 import { selectRange } from "../../operations/orchestrator/selection.ts";
 
 /** Maximum agents in a mesh that {@link takePicture} accepts. */
@@ -14,7 +19,7 @@ const MAX_SKILLS = 1000;
 /** States in which an agent takes part. */
 const THERE: ReadonlySet<OperationalState> = new Set(["active", "degraded"]);
 
-/** A description of a running mesh at one moment, as plain data, from which a simulated mesh starts. */
+/** A description of a running mesh at one moment, as plain data, from which a simulated mesh starts. It has no tree, so its addresses are numeric. */
 export interface LivePicture {
   readonly topology: TopologyOptions;
   /** Class index by agent. */
@@ -72,13 +77,14 @@ export async function takePicture(mesh: Mesh, turn: () => Promise<unknown>): Pro
   for (const { scope } of frozen) {
     // Here `all` can only be the brief pause for a live cut.
     if (scope === "all") continue;
-    for (const { from, to } of selectRange(topology, scope)) isThere.fill(0, from, to);
+    for (const place of placesOf(topology, scope))
+      for (const { from, to } of selectRange(topology, place)) isThere.fill(0, from, to);
   }
   for (const address of mesh.route.revoked()) isThere[indexOfAddress(topology, address)] = 0;
   const { mode, forced } = mesh.mode.status();
   const away: string[] = [];
   for (let agent = 0; agent < agents; agent++)
-    if (isThere[agent] === 0) away.push(addressOf(topology, agent));
+    if (isThere[agent] === 0) away.push(numericAddressOf(topology, agent));
   return {
     // No reserve: its slots are either listed in `away` or occupied by admitted agents.
     topology: { sectors, clustersPerSector, agentsPerCluster, spawnCapacity: 0 },
@@ -90,8 +96,30 @@ export async function takePicture(mesh: Mesh, turn: () => Promise<unknown>): Pro
     skills: [...skills.keys()].map((key) => JSON.parse(key) as string[]),
     skillsOf,
     away,
-    avoided: mesh.route.list(),
-    open: mesh.circuits.list().map(({ target }) => target),
+    avoided: mesh.route.list().flatMap((route) => {
+      const isClass = IMPEDANCE_CLASSES.some(({ name }) => name === route.target);
+      return isClass
+        ? [route]
+        : placesOf(topology, route.target).map((target) => ({ ...route, target }));
+    }),
+    open: mesh.circuits.list().flatMap(({ target }) => placesOf(topology, target)),
     ...((forced || mode !== "FULL") && { mode }),
   };
+}
+
+/** A selection of the running mesh, as one that selects the same agents in its picture. Throws as `mesh.select` does. */
+export function picturedSelection(mesh: Mesh, selection: AgentSelection): AgentSelection {
+  const { topology } = mesh;
+  if (topology.tree === undefined) return selection;
+  return mesh.select(selection).flatMap((ref) => placesOf(topology, mesh.address(ref)));
+}
+
+/** The numeric addresses of an agent, a cluster, a sector or a role. None for children and named agents, which a picture lacks. */
+function placesOf(topology: Topology, name: string): string[] {
+  if (isTreeSelection(topology, name))
+    return selectRange(topology, name).flatMap(({ from, to }) =>
+      Array.from({ length: to - from }, (_, nth) => numericAddressOf(topology, from + nth)),
+    );
+  const row = indexOfAddress(topology, name);
+  return row >= 0 && row < topology.spawnBase ? [numericAddressOf(topology, row)] : [];
 }

@@ -1,14 +1,17 @@
 /** `what-if`: predicts a command's result by running it on a simulated copy of this mesh. */
 
 import { setImmediate as turn } from "node:timers/promises";
+import type { AgentSelection } from "../../../base/api/mesh/operation-api.ts";
 import { PROFILE_NAMES } from "../../../testing/simulator/faults.ts";
-import { takePicture } from "../../../testing/simulator/live-picture.ts";
+import { picturedSelection, takePicture } from "../../../testing/simulator/live-picture.ts";
 import type { Violation } from "../../../testing/simulator/oracle.ts";
 import type { Loss } from "../../../testing/simulator/what-if.ts";
 import { kpiTable } from "../../catalog/observe/kpis-command.ts";
+import { withResolvedNames } from "../../command/agent-names.ts";
 import { type MeshCommand, type MeshSession, meshCommand } from "../../command/command.ts";
 import { choiceOption, countOption, durationOption } from "../../command/parameters.ts";
-import { readLineOf } from "../../command/typed-line.ts";
+import { splitSelection } from "../../command/selection.ts";
+import { readLineOf, type TypedLine } from "../../command/typed-line.ts";
 import { text } from "../../command/values.ts";
 import { renderOperation } from "../../reports/operation-page.ts";
 import type { OperationDocument } from "../../reports/operation-report.ts";
@@ -17,7 +20,7 @@ import { formatDuration, formatNumber, HOUR_MS } from "../../terminal/format.ts"
 import type { Style } from "../../terminal/style.ts";
 import { facts } from "../../terminal/table.ts";
 import { asUsage, faultsOf, kpisOf, type RunDocument } from "./simulate-command.ts";
-import { runWhatIf } from "./what-if-run.ts";
+import { runWhatIf, type WhatIfResult } from "./what-if-run.ts";
 
 const EVERY_MS = 60_000;
 /** Commands that can be simulated. */
@@ -95,11 +98,15 @@ export const whatIfCommand: MeshCommand = meshCommand({
       seed = 1,
     } = args;
     const { mesh, tell, signal } = session;
-    checkLine(session, line);
+    const { command, invocation } = checkedLine(session, line);
     const loss = kill === undefined ? undefined : lossOf(session, kill);
     const picture = await asUsage("what-if", () => takePicture(mesh, () => turn()));
     const task = { line, loss, forMs: hours * HOUR_MS, everyMs: every, faults, seed, picture };
-    const { last, outcome } = await runWhatIf(task, signal, tell);
+    const simulate = ({ select = "all" }: { select?: unknown }): Promise<WhatIfResult> => {
+      const selection = splitSelection(mesh, select as AgentSelection);
+      return runWhatIf({ ...task, select: picturedSelection(mesh, selection) }, signal, tell);
+    };
+    const { last, outcome } = await withResolvedNames(mesh, command, invocation.args, simulate);
     return {
       line,
       agents: picture.rttMs.length - picture.away.length,
@@ -118,8 +125,9 @@ export const whatIfCommand: MeshCommand = meshCommand({
   failed: ({ last, violation }) => last.achieved < last.count || violation !== null,
 });
 
-function checkLine({ commands }: MeshSession, line: string): void {
-  const { command, invocation } = readLineOf("what-if", commands, line);
+function checkedLine({ commands }: MeshSession, line: string): TypedLine {
+  const typed = readLineOf("what-if", commands, line);
+  const { command, invocation } = typed;
   if (!TRIED.has(command.name)) {
     const expected = [...TRIED].join(" or ");
     const got = JSON.stringify(command.name);
@@ -127,6 +135,7 @@ function checkLine({ commands }: MeshSession, line: string): void {
   }
   if (invocation.help || invocation.args.dryRun === true)
     throw usageError("what-if", "line: expected a command without --help or --dry-run", "line");
+  return typed;
 }
 
 function lossOf({ mesh }: MeshSession, target: string): Loss {

@@ -17,9 +17,10 @@ function say(line: WhatIfLine): void {
   process.stdout.write(`${JSON.stringify(toPlain(line))}\n`);
 }
 
-async function tryOut({ line, ...task }: WhatIfTask): Promise<WhatIfLine> {
+async function tryOut({ line, select, ...task }: WhatIfTask): Promise<WhatIfLine> {
   const { command, invocation } = readTyped(COMMANDS, line);
   if (command.needs !== "mesh") throw new Error(`${command.name} does not run on a mesh`);
+  const args = { ...invocation.args, select };
   let last: OperationDocument | undefined;
   let toldMs = 0;
   const outcome = await simulateWhatIf({
@@ -28,7 +29,7 @@ async function tryOut({ line, ...task }: WhatIfTask): Promise<WhatIfLine> {
     operate: async (mesh: OperableMesh) => {
       // Run the real command against the simulated mesh.
       const session = { mesh, signal: new AbortController().signal, commands: COMMANDS };
-      last = (await command.run(session as never, invocation.args)) as OperationDocument;
+      last = (await command.runResolved(session as never, args)) as OperationDocument;
     },
     onProgress: (elapsedMs) => {
       if (elapsedMs - toldMs < TOLD_EVERY_MS) return;

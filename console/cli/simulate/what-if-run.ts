@@ -6,6 +6,7 @@
 import { spawn } from "node:child_process";
 import { constants, setPriority } from "node:os";
 import { fileURLToPath } from "node:url";
+import type { AgentSelection } from "../../../base/api/mesh/operation-api.ts";
 import { attempt } from "../../../base/coordination/primitives/values.ts";
 import { codeUrl, loaderFlags } from "../../../base/platform/package-files.ts";
 import { Deferred, withDeadline } from "../../../base/platform/promises.ts";
@@ -18,6 +19,8 @@ import { LineReader } from "../../terminal/lines.ts";
 /** The input of the child process. */
 export interface WhatIfTask extends Omit<WhatIfOptions, "faults" | "operate" | "onProgress"> {
   readonly line: string;
+  /** The line's selection, in the picture's addresses. */
+  readonly select: AgentSelection;
   /** The name of a fault profile. */
   readonly faults: string;
 }
