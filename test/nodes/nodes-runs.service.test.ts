@@ -39,6 +39,10 @@ export const inbox = defineKind({ state: () => ({ notes: [] }), signals: { note:
   },
   notes: { read: (ctx) => ctx.state.notes },
 } });
+export const list = defineKind({ state: () => ({ items: [] }), actions: {
+  push: (ctx, item) => void ctx.state.items.push(item),
+  items: { read: (ctx) => ctx.state.items },
+} });
 export const parent = defineKind({ state: () => ({}), actions: {
   plan: (ctx) => void ctx.schedule.after(1000, "look"),
   wait: (ctx) => ctx.get(sleeper, ctx.key, { timeoutMs: 3_600_000 }).sleep(),
@@ -157,6 +161,26 @@ for (const signal of ["SIGTERM", "SIGKILL"] as const)
     const sums = await Promise.all(["call", "delegate", "all", "where"].map(sumOf));
     expect(sums).toEqual([calls + KEYS.length, calls, calls, calls]);
   }, 240_000);
+
+test("keyed calls that a killed node has not answered run once, and before the later ones", async () => {
+  const { mesh, other } = await twoNodes("ordered");
+  const keys = Array.from({ length: 12 }, (_, i) => `l${i}`);
+  const items = [];
+  const calls = [];
+  async function pushFor(ms) {
+    for (const endMs = Date.now() + ms; Date.now() < endMs; await sleep(20)) {
+      const item = items.push(items.length) - 1;
+      const options = { idempotencyKey: `k${item}`, timeoutMs: 120_000 };
+      for (const key of keys) calls.push(mesh.get("list", key, options).push(item));
+    }
+  }
+  await pushFor(500);
+  other.kill("SIGKILL");
+  // Until after the takeover, so that some calls wait for the next node and others reach it directly.
+  await pushFor(8000);
+  await Promise.all(calls);
+  for (const key of keys) expect(await mesh.get("list", key).items(), key).toEqual(items);
+}, 240_000);
 
 test("aborting all aborts its calls on both nodes", async () => {
   const { mesh } = await twoNodes("aborted");

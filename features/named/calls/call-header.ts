@@ -62,6 +62,11 @@ export function fieldsOf(header: CallHeader | undefined): HeaderFields {
   return typeof header === "object" ? header : { address: header };
 }
 
+/** Whether the agent of a call with this header recognises a copy of the call, by its idempotency key or a client's ticket. */
+export function isSafeToRepeat(header: CallHeader | undefined): boolean {
+  return typeof header === "object" && (header.idempotencyKey ?? header.ticket) !== undefined;
+}
+
 /** The header with an idempotency key. Throws InvalidOptionError unless that is text of 1 to 512 bytes. */
 export function withKey(header: CallHeader | undefined, key: unknown): CallHeader {
   const isText = typeof key === "string" && key !== "" && key.isWellFormed();

@@ -20,6 +20,7 @@ import { declareTuple } from "../../../mailbox/values/small-writer.ts";
 import {
   type CallHeader,
   callOf,
+  isSafeToRepeat,
   withCreate,
   withKey,
   withoutHeader,
@@ -135,9 +136,9 @@ class Stub {
 
   #send(call: Call): unknown {
     const header = actionOf(call) === Verb.HEADER ? this.#header : undefined;
-    const mayRepeat =
-      typeof header === "object" && (header.idempotencyKey ?? header.ticket) !== undefined;
-    return mayRepeat ? this.#sendUntilCertain(call, UNCERTAIN_RETRIES) : this.#sendOnce(call);
+    return isSafeToRepeat(header)
+      ? this.#sendUntilCertain(call, UNCERTAIN_RETRIES)
+      : this.#sendOnce(call);
   }
 
   /**

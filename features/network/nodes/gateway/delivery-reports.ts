@@ -1,6 +1,10 @@
+import type { PayloadReader } from "../../../../actors/messaging/payload-reader.ts";
 import type { ThreadContext } from "../../../../actors/thread/context.ts";
+import { isOutside } from "../../../../actors/thread/message-id.ts";
+import { isCall } from "../../../../base/api/named/call.ts";
+import { headerOf, isSafeToRepeat } from "../../../named/calls/call-header.ts";
 import { nameOf } from "../transport/node-message.ts";
-import type { Held } from "./held-message.ts";
+import { type Held, isAwaitedCall } from "./held-message.ts";
 import type { HeldMessages } from "./held-messages.ts";
 import type { RemoteReplies } from "./remote-replies.ts";
 import type { SectorMap } from "./sector-map.ts";
@@ -10,6 +14,7 @@ export interface DeliveryReportsParts {
   readonly thread: ThreadContext;
   readonly held: HeldMessages;
   readonly map: SectorMap;
+  readonly payloadReader: PayloadReader;
   readonly answers: RemoteReplies;
   /** Sends a message to its sector's present host. */
   readonly route: (held: Held) => void;
@@ -20,13 +25,15 @@ export class DeliveryReports {
   readonly #thread: ThreadContext;
   readonly #held: HeldMessages;
   readonly #map: SectorMap;
+  readonly #payloadReader: PayloadReader;
   readonly #answers: RemoteReplies;
   readonly #route: (held: Held) => void;
 
-  constructor({ thread, held, map, answers, route }: DeliveryReportsParts) {
+  constructor({ thread, held, map, payloadReader, answers, route }: DeliveryReportsParts) {
     this.#thread = thread;
     this.#held = held;
     this.#map = map;
+    this.#payloadReader = payloadReader;
     this.#answers = answers;
     this.#route = route;
   }
@@ -68,20 +75,36 @@ export class DeliveryReports {
     });
   }
 
-  /** Reroutes the messages held for a node that is gone, except calls that it may have run. */
+  /** Reroutes the messages held for a node that is gone, except calls that could run twice. */
   onNodeGone(node: string): void {
     for (const id of this.#held.ids()) this.#held.withHeld(node, id, this.#onLost);
   }
 
   readonly #onLost = (held: Held): void => {
     const node = held.node as string;
-    if (held.isSentCall) {
+    if (held.isSentCall && !this.#mayRepeat(held)) {
       this.#answers.lose(held.slot, nameOf(node));
       this.#held.end(held.id, held.slot);
       return;
     }
+    held.isRepeatedCall ||= held.isSentCall;
+    held.isSentCall = false;
     held.node = undefined;
     // The sector had already moved, and the message was waiting for the lost node's report.
     if (this.#map.hostOf(held.sector).node !== node) this.#route(held);
   };
+
+  /**
+   * Whether to send a call of the app or a client again from here, where it keeps its place. Its handle would retry it behind
+   * the later calls. Only once, because the call may be what ends its nodes.
+   */
+  #mayRepeat({ slot, isRepeatedCall }: Held): boolean {
+    const { view } = this.#thread;
+    const { custody, topology } = view;
+    if (isRepeatedCall || !isAwaitedCall(view, slot)) return false;
+    // An agent's own history decides how it repeats a call.
+    if (!isOutside(topology, custody.sourceOf(slot))) return false;
+    const call = this.#payloadReader.decodeSlot(slot);
+    return isCall(call) && isSafeToRepeat(headerOf(call));
+  }
 }

@@ -138,7 +138,7 @@ export class NodeGateway implements Gateway {
     this.#copyRules = new CopyRules(parts, this.#unwritten, ports.losses);
     this.#obsolete = new ObsoleteMessages(parts, this.#held, this.#copyRules);
     const routing = { thread, held: this.#held, route: (held: Held): void => this.#route(held) };
-    this.reports = new DeliveryReports({ ...routing, map, answers: this.#answers });
+    this.reports = new DeliveryReports({ ...routing, map, payloadReader, answers: this.#answers });
     this.lostSenders = new LostSenders(routing);
     const { durable } = this;
     this.#returnHome = messageReturns(parts, durable);
@@ -567,7 +567,7 @@ export class NodeGateway implements Gateway {
     this.#ports.wanted(node);
   }
 
-  /** A node is gone. Drops its queues and reroutes the messages held for it, except calls that it may have run. */
+  /** A node is gone. Drops its queues and reroutes the messages held for it, except calls that could run twice. */
   onNodeGone(node: string): void {
     this.#queues.onNodeGone(node);
     this.inbound.early.onNodeGone(node);
