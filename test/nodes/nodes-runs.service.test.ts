@@ -31,6 +31,12 @@ export const sleeper = defineKind({ state: () => ({ status: "new" }), actions: {
     ctx.progress = "asleep";
     await new Promise((resolve) => ctx.signal.addEventListener("abort", resolve));
   },
+  async oversleep(ctx) {
+    ctx.progress = "asleep";
+    await new Promise((resolve) => ctx.signal.addEventListener("abort", resolve));
+    ctx.progress = "aborted";
+    await new Promise(() => {});
+  },
   look: { read: (ctx) => ctx.progress ?? ctx.state.status },
 } });
 export const inbox = defineKind({ state: () => ({ notes: [] }), signals: { note: signal() }, idleMs: 1000, actions: {
@@ -180,6 +186,27 @@ test("keyed calls that a killed node has not answered run once, and before the l
   await pushFor(8000);
   await Promise.all(calls);
   for (const key of keys) expect(await mesh.get("list", key).items(), key).toEqual(items);
+}, 240_000);
+
+test("a keyed call that was aborted is not repeated after its node is killed", async () => {
+  const { mesh, other } = await twoNodes("unwanted");
+  const sleepers = (options = {}) =>
+    Array.from({ length: 12 }, (_, i) => mesh.get("sleeper", `s${i}`, options));
+  const looks = () => Promise.all(sleepers().map((sleeper) => sleeper.look()));
+  await Promise.all(sleepers().map((sleeper) => sleeper.open()));
+  const controller = new AbortController();
+  const options = { idempotencyKey: "k", timeoutMs: 120_000, signal: controller.signal };
+  const calls = Promise.allSettled(sleepers(options).map((sleeper) => sleeper.oversleep()));
+  await expect.poll(looks, PATIENT).toEqual(sleepers().map(() => "asleep"));
+  controller.abort();
+  await calls;
+  await expect.poll(looks, PATIENT).toEqual(sleepers().map(() => "aborted"));
+  // Time for the other node to report the aborts as finished.
+  await sleep(500);
+  other.kill("SIGKILL");
+  await expect.poll(looks, PATIENT).not.toEqual(sleepers().map(() => "aborted"));
+  await sleep(1000);
+  expect(await looks()).not.toContain("asleep");
 }, 240_000);
 
 test("aborting all aborts its calls on both nodes", async () => {

@@ -1,7 +1,10 @@
 import type { PayloadReader } from "../../../../actors/messaging/payload-reader.ts";
+import type { PendingAsks } from "../../../../actors/messaging/pending-asks.ts";
 import type { ThreadContext } from "../../../../actors/thread/context.ts";
 import { isOutside } from "../../../../actors/thread/message-id.ts";
 import { isCall } from "../../../../base/api/named/call.ts";
+import * as Frame from "../../../../mailbox/frame-fields.ts";
+import { SLOT_FRAME } from "../../../../mailbox/layout.ts";
 import { headerOf, isSafeToRepeat } from "../../../named/calls/call-header.ts";
 import { nameOf } from "../transport/node-message.ts";
 import { type Held, isAwaitedCall } from "./held-message.ts";
@@ -15,6 +18,7 @@ export interface DeliveryReportsParts {
   readonly held: HeldMessages;
   readonly map: SectorMap;
   readonly payloadReader: PayloadReader;
+  readonly asks: PendingAsks;
   readonly answers: RemoteReplies;
   /** Sends a message to its sector's present host. */
   readonly route: (held: Held) => void;
@@ -26,14 +30,16 @@ export class DeliveryReports {
   readonly #held: HeldMessages;
   readonly #map: SectorMap;
   readonly #payloadReader: PayloadReader;
+  readonly #asks: PendingAsks;
   readonly #answers: RemoteReplies;
   readonly #route: (held: Held) => void;
 
-  constructor({ thread, held, map, payloadReader, answers, route }: DeliveryReportsParts) {
+  constructor({ thread, held, map, payloadReader, asks, answers, route }: DeliveryReportsParts) {
     this.#thread = thread;
     this.#held = held;
     this.#map = map;
     this.#payloadReader = payloadReader;
+    this.#asks = asks;
     this.#answers = answers;
     this.#route = route;
   }
@@ -104,6 +110,8 @@ export class DeliveryReports {
     if (isRepeatedCall || !isAwaitedCall(view, slot)) return false;
     // An agent's own history decides how it repeats a call.
     if (!isOutside(topology, custody.sourceOf(slot))) return false;
+    // The caller has aborted it, and only the lost node may have been told.
+    if (!this.#asks.isPending(Frame.operation(custody.doubles, slot + SLOT_FRAME))) return false;
     const call = this.#payloadReader.decodeSlot(slot);
     return isCall(call) && isSafeToRepeat(headerOf(call));
   }

@@ -138,7 +138,7 @@ export class NodeGateway implements Gateway {
     this.#copyRules = new CopyRules(parts, this.#unwritten, ports.losses);
     this.#obsolete = new ObsoleteMessages(parts, this.#held, this.#copyRules);
     const routing = { thread, held: this.#held, route: (held: Held): void => this.#route(held) };
-    this.reports = new DeliveryReports({ ...routing, map, payloadReader, answers: this.#answers });
+    this.reports = new DeliveryReports({ ...parts, ...routing, map, answers: this.#answers });
     this.lostSenders = new LostSenders(routing);
     const { durable } = this;
     this.#returnHome = messageReturns(parts, durable);
