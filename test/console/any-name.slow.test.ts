@@ -1,5 +1,6 @@
 // Each command takes each name of an agent, and those that repair take roles. On real threads.
 
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { COMMANDS } from "../../console/cli/commands.ts";
@@ -119,6 +120,26 @@ test("what-if selects the agents that its line would", async () => {
   }
   expect((await run(whatIf(CHILD))).text).toContain("operations select no children");
   expect((await run(whatIf("SN7"))).text).toContain(`it is the key of ${MEMBER}`);
+}, 180_000);
+
+test("what-if keeps the routes of a selected capability, and names a selection without agents", async () => {
+  const [dataDir, agent] = [newDirectory(), join(newDirectory(), "agent.mjs")];
+  writeFileSync(
+    agent,
+    `export const sensor = { capabilities: ["reading"], init() {}, receive() {} };`,
+  );
+  const tree = { depot: { max: 2, agents: { sensor: 2 } } };
+  const mesh = await openMesh({ agent, tree, dataDir });
+  const whatIf = async (select: string) => {
+    const line = `what-if "cascade sync --select ${select}"`;
+    const { stdout, stderr } = await commandLine(dataDir, line);
+    return stderr + stdout;
+  };
+  expect(await whatIf("depot")).toContain("expected at least one agent, depot has none");
+  await mesh.add("depot", "oslo");
+  await mesh.route.avoid(mesh.agents()[0].agentClass, { capability: "reading" });
+  expect(await whatIf("reading")).toContain("has none: 2 avoided");
+  expect(await whatIf("depot")).not.toContain("avoided");
 }, 180_000);
 
 test("keys takes the names of a tree while the mesh is stopped", async () => {

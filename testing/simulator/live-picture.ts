@@ -107,11 +107,29 @@ export async function takePicture(mesh: Mesh, turn: () => Promise<unknown>): Pro
   };
 }
 
-/** A selection of the running mesh, as one that selects the same agents in its picture. Throws as `mesh.select` does. */
-export function picturedSelection(mesh: Mesh, selection: AgentSelection): AgentSelection {
+/**
+ * The picture and selection with which an operation reaches the same agents as with `selection` in the running mesh. Throws as
+ * `mesh.select` does, and MESH_NOBODY if the picture has none of them.
+ */
+export function withSelection(
+  mesh: Mesh,
+  picture: LivePicture,
+  selection: AgentSelection,
+): { readonly picture: LivePicture; readonly select: AgentSelection } {
   const { topology } = mesh;
-  if (topology.tree === undefined) return selection;
-  return mesh.select(selection).flatMap((ref) => placesOf(topology, mesh.address(ref)));
+  if (topology.tree === undefined) return { picture, select: selection };
+  const select = mesh.select(selection).flatMap((ref) => placesOf(topology, mesh.address(ref)));
+  if (select.length === 0) {
+    const text = `select: expected at least one agent, ${selection} has none that can be simulated`;
+    throw new MeshError("MESH_NOBODY", text);
+  }
+  // Addresses ask for no capability, so the routes for a selected capability must apply without it.
+  const entries: readonly (string | undefined)[] = [selection].flat();
+  const avoided = picture.avoided.map((route) => {
+    const { capability, ...unconditional } = route;
+    return entries.includes(capability) ? unconditional : route;
+  });
+  return { picture: { ...picture, avoided }, select };
 }
 
 /** The numeric addresses of an agent, a cluster, a sector or a role. None for children and named agents, which a picture lacks. */

@@ -3,7 +3,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 import type { AgentSelection } from "../../../base/api/mesh/operation-api.ts";
 import { PROFILE_NAMES } from "../../../testing/simulator/faults.ts";
-import { picturedSelection, takePicture } from "../../../testing/simulator/live-picture.ts";
+import { takePicture, withSelection } from "../../../testing/simulator/live-picture.ts";
 import type { Violation } from "../../../testing/simulator/oracle.ts";
 import type { Loss } from "../../../testing/simulator/what-if.ts";
 import { kpiTable } from "../../catalog/observe/kpis-command.ts";
@@ -101,10 +101,10 @@ export const whatIfCommand: MeshCommand = meshCommand({
     const { command, invocation } = checkedLine(session, line);
     const loss = kill === undefined ? undefined : lossOf(session, kill);
     const picture = await asUsage("what-if", () => takePicture(mesh, () => turn()));
-    const task = { line, loss, forMs: hours * HOUR_MS, everyMs: every, faults, seed, picture };
+    const task = { line, loss, forMs: hours * HOUR_MS, everyMs: every, faults, seed };
     const simulate = ({ select = "all" }: { select?: unknown }): Promise<WhatIfResult> => {
       const selection = splitSelection(mesh, select as AgentSelection);
-      return runWhatIf({ ...task, select: picturedSelection(mesh, selection) }, signal, tell);
+      return runWhatIf({ ...task, ...withSelection(mesh, picture, selection) }, signal, tell);
     };
     const { last, outcome } = await withResolvedNames(mesh, command, invocation.args, simulate);
     return {
