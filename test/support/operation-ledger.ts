@@ -124,6 +124,11 @@ export class OperationLedger {
   #startMs = 0;
   /** The latest date from which the clock was set back. */
   #setBackFromMs = 0;
+  /** The keys of the operations that the latest backup has, or may have, as ended. */
+  #inBackup: Record<"cancelled" | "mayBeEnded", readonly number[]> = {
+    cancelled: [],
+    mayBeEnded: [],
+  };
 
   readonly #leadMs: number;
 
@@ -244,13 +249,26 @@ export class OperationLedger {
     this.#startMs = atMs;
   }
 
-  /** The mesh starts from a backup, which has no operations and earlier states. Audit the states before that. */
+  /** A backup begins. It keeps the cancellations so far, and maybe those until it ends. Call what this returns then. */
+  backingUp(): () => void {
+    const entries = [...this.#entries.values()];
+    const keyOf = ({ plan }: Entry): number => plan.key;
+    const cancelled = entries.filter((entry) => entry.cancelled);
+    return () => {
+      const mayBeEnded = entries.filter((entry) => entry.mayBeEnded);
+      this.#inBackup = { cancelled: cancelled.map(keyOf), mayBeEnded: mayBeEnded.map(keyOf) };
+    };
+  }
+
+  /** The mesh starts from a backup, which has earlier states, and of operations only their cancellations. Audit the states before that. */
   restoring(): void {
     for (const entry of this.#entries.values()) {
       const { schedule, arrivalMs } = entry.plan;
       if (schedule === undefined || arrivalMs <= this.#nowMs()) entry.isDropped = true;
       else this.called(entry.plan);
     }
+    for (const key of this.#inBackup.cancelled) this.cancelled(key);
+    for (const key of this.#inBackup.mayBeEnded) this.mayHaveEnded(key);
   }
 
   /**

@@ -567,7 +567,9 @@ class OperationDriver {
     if (this.#endFreeze !== undefined) return;
     this.#log("back up");
     const end = this.ledger.fault("freeze");
+    const onBackedUp = this.ledger.backingUp();
     this.#backup = withoutOperations((await this.#mesh.liveCut()).cut);
+    onBackedUp();
     end();
   }
 
