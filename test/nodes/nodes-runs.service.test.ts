@@ -209,6 +209,28 @@ test("a keyed call that was aborted is not repeated after its node is killed", a
   expect(await looks()).not.toContain("asleep");
 }, 240_000);
 
+test("a paused node that returns does not run the calls that have been reported as uncertain", async () => {
+  const { mesh, other } = await twoNodes("paused");
+  const keys = Array.from({ length: 12 }, (_, i) => `s${i}`);
+  const each = (action, options = {}) =>
+    keys.map((key) => mesh.get("sleeper", key, options)[action]());
+  const sharing = () => mesh.status().nodes.nodes.filter(({ sectors }) => sectors > 0);
+  await Promise.all(each("open"));
+  const controller = new AbortController();
+  const sleeping = each("sleep", { signal: controller.signal, timeoutMs: 600_000 });
+  await expect.poll(() => Promise.all(each("look")), PATIENT).toEqual(keys.map(() => "asleep"));
+  other.kill("SIGSTOP");
+  await expect(Promise.race(sleeping)).rejects.toMatchObject({ code: "MESH_CALL_UNCERTAIN" });
+  controller.abort();
+  await Promise.allSettled(sleeping);
+  await Promise.all(each("open"));
+  other.kill("SIGCONT");
+  await expect.poll(sharing, PATIENT).toHaveLength(2);
+  // Each would wait behind a sleep that no caller can abort.
+  await Promise.all(each("open"));
+  expect(await Promise.all(each("look"))).toEqual(keys.map(() => "open"));
+}, 240_000);
+
 test("aborting all aborts its calls on both nodes", async () => {
   const { mesh } = await twoNodes("aborted");
   const sleepers = Array.from({ length: 20 }, (_, i) => mesh.get("sleeper", `s${i}`));

@@ -136,7 +136,7 @@ export class NodeGateway implements Gateway {
     this.#unwritten =
       journal && new AwaitingJournal(thread, journal, ports.isCopied, (id) => this.#written(id));
     this.#copyRules = new CopyRules(parts, this.#unwritten, ports.losses);
-    this.#obsolete = new ObsoleteMessages(parts, this.#held, this.#copyRules);
+    this.#obsolete = new ObsoleteMessages(parts, this.#held, this.#copyRules, this.#pendingAcks);
     const routing = { thread, held: this.#held, route: (held: Held): void => this.#route(held) };
     this.reports = new DeliveryReports({ ...parts, ...routing, map, answers: this.#answers });
     this.lostSenders = new LostSenders(routing);
@@ -186,11 +186,12 @@ export class NodeGateway implements Gateway {
       Frame.addFlags(words, slot + SLOT_FRAME, FrameFlag.DURABLE | FrameFlag.PROVISIONAL);
     }
     if (this.#returnToSource(slot)) return true;
-    if (this.#obsolete.isMadeAgain(slot) || this.#obsolete.isVoid(slot)) {
+    const obsolete = this.#obsolete;
+    if (obsolete.isMadeAgain(slot) || obsolete.isVoid(slot) || obsolete.isAbandonedCall(slot)) {
       this.#held.end(0, slot);
       return true;
     }
-    if (this.#obsolete.isOvertakenByEnd(slot)) {
+    if (obsolete.isOvertakenByEnd(slot)) {
       this.#held.deadLetter(0, slot, DeadLetterCode.OVERTAKEN);
       return true;
     }

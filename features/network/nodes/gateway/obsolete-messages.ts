@@ -14,6 +14,7 @@ import { isWakeMessage } from "../../../named/schedules/wake-message.ts";
 import type { CopyRules } from "./copy-rules.ts";
 import { isAwaitedCall, isTransientTell } from "./held-message.ts";
 import type { HeldMessages } from "./held-messages.ts";
+import type { PendingAcks } from "./pending-acks.ts";
 
 /** Recognizes and drops the outbound messages that must not be sent, because their sender's sector has moved or was taken over. */
 export class ObsoleteMessages {
@@ -21,6 +22,7 @@ export class ObsoleteMessages {
   readonly #payloadReader: PayloadReader;
   readonly #held: HeldMessages;
   readonly #copyRules: CopyRules;
+  readonly #pendingAcks: PendingAcks;
   /** By row: the latest turn that a move has interrupted. */
   readonly #interrupted = new Map<number, { beganMs: number; endedMs: number }>();
   /** Sectors that another node has taken from this one, and that have not started here again. */
@@ -30,11 +32,13 @@ export class ObsoleteMessages {
     { thread, payloadReader }: { thread: ThreadContext; payloadReader: PayloadReader },
     held: HeldMessages,
     copyRules: CopyRules,
+    pendingAcks: PendingAcks,
   ) {
     this.#thread = thread;
     this.#payloadReader = payloadReader;
     this.#held = held;
     this.#copyRules = copyRules;
+    this.#pendingAcks = pendingAcks;
   }
 
   /** A move has interrupted these turns now. `turns` has each start by agent, ms. */
@@ -84,6 +88,22 @@ export class ObsoleteMessages {
       this.#lostSectors.size > 0 &&
       this.#copyRules.sharesSendersFate(slot) &&
       this.isLost(this.#thread.view.custody.sourceOf(slot))
+    );
+  }
+
+  /**
+   * Whether the message is another node's call that a lost sector has left behind. That node has repeated the call, or has
+   * told its caller that it is uncertain. This copy would run late, and could not be aborted.
+   */
+  isAbandonedCall(slot: number): boolean {
+    if (this.#lostSectors.size === 0) return false;
+    const { view } = this.#thread;
+    const number = Frame.operation(view.custody.doubles, slot + SLOT_FRAME);
+    const sector = sectorOf(view.topology, view.custody.targetOf(slot));
+    return (
+      isAwaitedCall(view, slot) &&
+      this.#lostSectors.has(sector) &&
+      this.#pendingAcks.isAbandoned(number)
     );
   }
 

@@ -72,6 +72,11 @@ export class PendingAcks {
     );
   }
 
+  /** Whether a number is that of an inbound message for which its source node no longer waits. */
+  isAbandoned(number: number): boolean {
+    return number >= GATEWAY_IDS && this.#entries.get(number - GATEWAY_IDS) === undefined;
+  }
+
   /** Handles a reply. Returns the ask's entry. For any other message, marks it finished and returns undefined. */
   answered(number: number): Owed | undefined {
     if (this.#entries.get(number - GATEWAY_IDS)?.isAsk === true) return this.giveUp(number);
