@@ -13,6 +13,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gunzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
+import { openSqlite } from "../../base/platform/databases/sqlite.ts";
 import { healthOf } from "../../console/reports/health.ts";
 import { copyDirectory, KEYS, optionsOf } from "../proofs/damage-history.ts";
 import { damageRounds } from "../proofs/damage-proof.ts";
@@ -197,6 +198,29 @@ test("a store with a damaged log is refused unchanged, and salvage takes its los
   const found = [];
   for await (const { key } of mesh.find("ledger", { group: "red" })) found.push(key);
   expect(found).toEqual(["cy", "dan", "eve"]);
+});
+
+test("salvage reports an agent whose large state has vanished from the store without a trace", async () => {
+  const dataDir = join(temporaryDirectory(), "data");
+  const mesh = await start(dataDir);
+  await mesh.get("ledger", "ada").change({ text: "small" });
+  for (const field of ["one", "two", "three"])
+    await mesh.get("ledger", "bob").change({ [field]: field[0].repeat(20_000) });
+  // It looks like the header of such an agent, as a part of a large argument can.
+  const own = { name: "#own:1", expected: undefined, record: Buffer.alloc(64, 2) };
+  await mesh.named.store.swap([own]);
+  await mesh.stop();
+  const db = openSqlite(join(dataDir, STORE));
+  db.exec("PRAGMA secure_delete = ON");
+  expect(db.prepare("DELETE FROM bodies").run().changes).toBeGreaterThan(0);
+  db.exec("VACUUM");
+  db.close();
+  const to = join(dataDir, "../salvaged");
+  expect(await command(dataDir, "salvage", "--to", to)).toMatchObject({
+    agents: 1,
+    lost: [{ name: "ledger:bob", lostState: true }],
+  });
+  expect(await (await start(to)).get("ledger", "ada").view()).toMatchObject({ text: "small" });
 });
 
 test("a journal that is behind the store is refused; once that is accepted, new calls last", async () => {

@@ -12,12 +12,14 @@ import { type SqliteCell, SqliteCells } from "../../../base/platform/databases/s
 import { HeaderAt, SqlitePages } from "../../../base/platform/databases/sqlite-pages.ts";
 import { syncFile } from "../../../base/platform/files/atomic-write.ts";
 import { FORMAT, migrate } from "../../../storage/migrations/sqlite-store.ts";
+import { isKnownFormat, readHead } from "../state/record.ts";
 import { DAMAGED } from "./damage.ts";
 import { bytesOf, textOf } from "./rows.ts";
 import { matches, valueChecksum } from "./sqlite-checksums.ts";
 import { damagedAgent, intactAgent, SqliteReader } from "./sqlite-reader.ts";
 import { INCREMENTAL } from "./sqlite-schema.ts";
 import { putAgents, putValue } from "./sqlite-writes.ts";
+import { RESERVED_PREFIX } from "./store.ts";
 
 /** What follows the agent's name in a key: a row's key, a body's revision, or {@link AGENT}. */
 type Key = Uint8Array | number | typeof AGENT;
@@ -123,12 +125,28 @@ function markLost(file: SqliteReader, scratch: SqliteDatabase["prepare"]): void 
   scratch(`
     INSERT INTO lost SELECT DISTINCT name, '${AGENT}' FROM (SELECT name, key FROM intact UNION ALL SELECT * FROM lost) r
     WHERE typeof(key) = 'blob' AND NOT EXISTS (SELECT 1 FROM intact WHERE name = r.name AND key = '${AGENT}')`).run();
+  // A record tells the key of its body, although the body's table and indexes may all have lost it.
+  const addLost = scratch("INSERT INTO lost VALUES (?, ?)");
+  for (const { name, revision } of missingBodies(file)) addLost.run(name, revision);
   for (let id = 1; ; id++) {
     const lost = scratch("SELECT name, key FROM lost WHERE rowid = ?").get(id);
     if (lost === undefined) return;
     const { name, key } = lost;
     if (key === AGENT) putAgents(file, [damagedAgent(textOf(name))]);
     else putValue(file, bytesOf(name), typeof key === "number" ? key : bytesOf(key), DAMAGED);
+  }
+}
+
+function* missingBodies(file: SqliteReader): Iterable<{ name: Uint8Array; revision: number }> {
+  const next = file.sql(
+    "SELECT rowid, name, record FROM agents WHERE rowid > ? ORDER BY rowid LIMIT 1",
+  );
+  for (let row = next.get(0); row !== undefined; row = next.get(row.rowid)) {
+    const [name, record] = [bytesOf(row.name), bytesOf(row.record)];
+    // The mesh's own records can have any bytes.
+    if (textOf(name).startsWith(RESERVED_PREFIX) || !isKnownFormat(record)) continue;
+    const { isBodyInStore, revision } = readHead(record);
+    if (isBodyInStore && file.body(textOf(name), revision) === undefined) yield { name, revision };
   }
 }
 
