@@ -18,7 +18,7 @@ const [SHARD, SHARDS] = (process.env.MESH_BENCH_SHARD ?? "1/1").split("/").map(N
 const SUBJECTS = BENCHES.filter(({ name }, index) =>
   IS_RELEASE_CHECK ? index % SHARDS === SHARD - 1 : SAMPLE.includes(name),
 );
-/** Omitted from the peers if it is not installed. */
+/** The peers whose names begin with it are omitted if it is not installed. */
 const OPTIONAL_PEER = "Erlang";
 
 interface Ended {
@@ -104,9 +104,9 @@ for (const subject of SUBJECTS)
         }
       }
       const measured = new Set(figures.flatMap(({ peers }) => Object.keys(peers)));
-      measured.delete(OPTIONAL_PEER);
-      const peers = Object.keys(subject.peers).filter((name) => name !== OPTIONAL_PEER);
-      expect([...measured].sort()).toEqual(peers.sort());
+      const required = (names) =>
+        [...names].filter((name) => !name.startsWith(OPTIONAL_PEER)).sort();
+      expect(required(measured)).toEqual(required(Object.keys(subject.peers)));
     },
     LIMIT_MS,
   );
