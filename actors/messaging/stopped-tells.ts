@@ -12,5 +12,7 @@ export function outlastsStop(topology: Topology, type: number, target: number): 
   if (frameKind(type) !== FrameKind.TELL) return false;
   if ((frameFlags(type) & JOURNALED) !== 0) return true;
   const isForFixedAgent = target < topology.agents && !isNamedRow(topology, target);
-  return isForFixedAgent && (frameFlags(type) & NOT_STORED) === 0;
+  // The next start makes it a dead letter, which a worker that is dead or stuck at the stop cannot.
+  const isForRemovedMember = target === topology.tree?.members?.formerRow;
+  return (isForFixedAgent || isForRemovedMember) && (frameFlags(type) & NOT_STORED) === 0;
 }

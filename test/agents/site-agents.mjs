@@ -13,6 +13,7 @@ export const sensor = defineAgent({
   async receive(state, message, ctx) {
     if (message === "read") return ready({ seen: state.seen, args: ctx.args, ref: ctx.self });
     if (message === "crash") throw new Error("crash");
+    if (message === "hang") for (;;);
     if (message?.watch) return void ctx.watch(message.watch);
     if (message?.workMs) await ctx.timers.sleep(message.workMs);
     if (message?.pass) return void ctx.tell(message.pass, message.message);

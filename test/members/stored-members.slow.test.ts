@@ -55,6 +55,25 @@ async function expectPopulated(mesh, { ref, gone, last }) {
   expect(mesh.ref("sensor-new")).toBeGreaterThan(last);
 }
 
+test("a tell to a removed member becomes a dead letter although its worker is stuck at the stop", async () => {
+  const dataDir = temporaryDirectory();
+  const first = await start(dataDir, { workers: 1, watchdogMs: 60_000 });
+  await first.add("site", "oslo");
+  for (const key of ["gone", "stuck"]) await first.add("site-oslo/sensor", key);
+  const gone = first.ref("sensor-gone");
+  await first.remove("sensor-gone");
+  first.tell("sensor-stuck", "hang", { volatile: true });
+  await expect(first.ask("sensor-stuck", "read", { timeoutMs: 500 })).resolves.toMatchObject({
+    state: 0,
+  });
+  expect(await first.tell(gone, "late")).toBe("accepted");
+  await first.stop({ deadlineMs: 0 });
+  await using mesh = await start(dataDir);
+  await until("the dead letter", () =>
+    mesh.deadLetters.list().some(({ message }) => message === "late"),
+  );
+});
+
 const LARGER = { site: { max: 7, agents: { sensor: { max: 9 }, hub: 1 } } };
 
 test.each([
