@@ -86,6 +86,8 @@ export const FrameFlag = {
   FAILED: 16,
   /** A TELL that waits for its T: see `embargo.ts`. It shares the bit of FAILED, which only an ANSWER has. */
   EMBARGOED: 16,
+  /** An ASK that a lost node may have handled already. It shares that bit too: see {@link repeatFlagOf}. */
+  REPEATED: 16,
   /** The target could not take the message: the payload of this ANSWER is the reason. */
   REFUSED: 32,
   /** An ASK that is a delegated task, which its agent may hand back. It shares the bit of REFUSED, which no ASK has. */
@@ -129,6 +131,11 @@ export const JOURNALED: number = FrameFlag.DURABLE | FrameFlag.MARKED;
 
 const KIND_AND_MARKED = 0xff | (FrameFlag.MARKED << 16);
 const MARKED_TELL = FrameKind.TELL | (FrameFlag.MARKED << 16);
+
+/** The flag REPEATED if a header's type word is that of a repeated ask, and otherwise 0. */
+export function repeatFlagOf(type: number): number {
+  return frameKind(type) === FrameKind.ASK ? frameFlags(type) & FrameFlag.REPEATED : 0;
+}
 
 /** Whether a header's type word is that of a marked tell. */
 export function isMarkedTell(type: number): boolean {

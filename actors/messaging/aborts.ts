@@ -109,7 +109,7 @@ export class Aborts {
     for (const slot of waiting) this.#end(slot, manner);
     if (waiting.length > 0) return;
     if (this.#expected.size < MAX_EXPECTED)
-      this.#expected.set(keyOf(asker, sequence, createdMs), manner);
+      this.#expected.set(askKeyOf(asker, sequence, createdMs), manner);
     if (!this.isExpecting) this.#forgetLater();
   }
 
@@ -144,7 +144,7 @@ export class Aborts {
   drop(slot: number): boolean {
     const name = this.#nameOf(slot);
     if (name === undefined) return false;
-    const key = keyOf(...name);
+    const key = askKeyOf(...name);
     const manner = this.#expected.get(key) ?? this.#older.get(key);
     if (manner === undefined) return false;
     this.#expected.delete(key);
@@ -178,7 +178,8 @@ export class Aborts {
   }
 }
 
-function keyOf(asker: number, sequence: number, createdMs: number): string {
+/** Identifies an ask on every thread and node, as its abort does. */
+export function askKeyOf(asker: number, sequence: number, createdMs: number): string {
   return `${asker} ${sequence} ${createdMs}`;
 }
 

@@ -124,11 +124,6 @@ export class PendingAsks implements AskTable, TimerTarget {
     });
   }
 
-  /** Whether an ask still waits for its answer. */
-  isPending(id: number): boolean {
-    return this.#slotOf(id) >= 0;
-  }
-
   /** The asker of a live ask, or −1 when the ask is over or was another incarnation's. */
   askerOf(id: number): number {
     const slot = this.#slotOf(id);

@@ -2,7 +2,13 @@ import { PayloadTooLargeError, UndeliverableError } from "../../base/api/actor/e
 import { dataOf, RefusalError, type RefusalReason } from "../../base/api/actor/refusal.ts";
 import type { Answer, ConflictDetail, Result } from "../../base/api/actor/result.ts";
 import { isNamedRow } from "../../base/coordination/topology/topology.ts";
-import { answerPriority, FrameFlag, frameFlags, frameTrinary } from "../../mailbox/frame.ts";
+import {
+  answerPriority,
+  FrameFlag,
+  frameFlags,
+  frameTrinary,
+  repeatFlagOf,
+} from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { CONTROL_RESUMED, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
@@ -192,7 +198,10 @@ export class ReplyRouter implements AskEnd {
 
   /** Answers the ASK in `slot` with the reason why it was not handled. */
   refuse(slot: number, flag: number, reason: string): void {
-    this.relay(slot, 0, flag, reason);
+    // The caller takes a refusal to mean that the ask had no effect.
+    if (flag === FrameFlag.REFUSED && repeatFlagOf(this.#thread.view.custody.typeOf(slot)) !== 0)
+      this.relay(slot, 0, FrameFlag.FAILED, refusedRepeatReason(reason));
+    else this.relay(slot, 0, flag, reason);
   }
 
   /** Reports that the turn for the ASK in `slot` gave up. The asker's timeout may be later than the message's TTL. */
@@ -343,6 +352,11 @@ export class ReplyRouter implements AskEnd {
     if (edge >= 0) this.#thread.view.waits.remove(asker, edge);
     if (asker >= 0) this.#thread.view.registry.waitsOn[asker] = -1;
   }
+}
+
+function refusedRepeatReason(reason: string): RefusalReason {
+  const message = `its node was lost before it answered, and the call was not repeated (${reason}); it has run once or not at all`;
+  return { code: "MESH_CALL_UNCERTAIN", message };
 }
 
 function unstoredReason(fault: Error): RefusalReason {

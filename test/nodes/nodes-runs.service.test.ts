@@ -38,6 +38,7 @@ export const sleeper = defineKind({ state: () => ({ status: "new" }), actions: {
     await new Promise(() => {});
   },
   look: { read: (ctx) => ctx.progress ?? ctx.state.status },
+  node: { read: () => process.pid },
 } });
 export const inbox = defineKind({ state: () => ({ notes: [] }), signals: { note: signal() }, idleMs: 1000, actions: {
   async collect(ctx) {
@@ -48,6 +49,25 @@ export const inbox = defineKind({ state: () => ({ notes: [] }), signals: { note:
 export const list = defineKind({ state: () => ({ items: [] }), actions: {
   push: (ctx, item) => void ctx.state.items.push(item),
   items: { read: (ctx) => ctx.state.items },
+} });
+export const writer = defineKind({ state: () => ({}), actions: {
+  node: { read: () => process.pid },
+  async write(ctx, keys, bursts, isRun) {
+    if (isRun) await ctx.step("begin", () => {});
+    const calls = [];
+    for (let item = 0; item < 4 * bursts; item++) {
+      for (const key of keys) calls.push(ctx.get(list, key, { timeoutMs: 120_000 }).push(item));
+      if (item % 4 === 3) await new Promise((resolve) => setTimeout(resolve, 100));
+    }
+    await Promise.all(calls);
+  },
+  openAll(ctx, keys) {
+    const { signal } = (globalThis.opening = new AbortController());
+    const open = (key) => ctx.get(sleeper, key, { signal, timeoutMs: 120_000 }).open();
+    return Promise.all(keys.map((key) => open(key).then(() => "opened", () => "aborted")));
+  },
+  isOpening: { read: () => globalThis.opening !== undefined },
+  abortOpening: { read: () => globalThis.opening.abort() },
 } });
 export const parent = defineKind({ state: () => ({}), actions: {
   plan: (ctx) => void ctx.schedule.after(1000, "look"),
@@ -133,6 +153,11 @@ async function twoNodes(database: string) {
   return { mesh, other };
 }
 
+/** The key of an agent that runs in the process `pid`. */
+async function agentOn(mesh, kind, pid) {
+  for (let i = 0; ; i++) if ((await mesh.get(kind, `k${i}`).node()) === pid) return `k${i}`;
+}
+
 for (const signal of ["SIGTERM", "SIGKILL"] as const)
   test(`a run gets no error, and each signal once, when another node gets ${signal}`, async () => {
     const { mesh, other } = await twoNodes(signal.toLowerCase());
@@ -186,6 +211,47 @@ test("keyed calls that a killed node has not answered run once, and before the l
   await pushFor(8000);
   await Promise.all(calls);
   for (const key of keys) expect(await mesh.get("list", key).items(), key).toEqual(items);
+}, 240_000);
+
+for (const isRun of [false, true])
+  test(`the calls of ${isRun ? "a run" : "an action"} keep their order when their agents' node is killed`, async () => {
+    const { mesh, other } = await twoNodes(`written_${isRun}`);
+    const writer = await agentOn(mesh, "writer", process.pid);
+    const keys = Array.from({ length: 6 }, (_, i) => `l${i}`);
+    const lists = () => Promise.all(keys.map((key) => mesh.get("list", key).items()));
+    const bursts = 80;
+    const written = mesh.get("writer", writer, { timeoutMs: 200_000 }).write(keys, bursts, isRun);
+    await expect.poll(lists, PATIENT).not.toContainEqual([]);
+    other.kill("SIGKILL");
+    await written;
+    const items = Array.from({ length: 4 * bursts }, (_, item) => item);
+    expect(await lists()).toEqual(keys.map(() => items));
+  }, 240_000);
+
+test("an action that aborts a repeated call learns its result, because the lost node may have run it", async () => {
+  const { mesh, other } = await twoNodes("recalled");
+  const writer = mesh.get("writer", await agentOn(mesh, "writer", process.pid), {
+    timeoutMs: 200_000,
+  });
+  const key = await agentOn(mesh, "sleeper", other.pid);
+  const look = () => mesh.get("sleeper", key).look();
+  const controller = new AbortController();
+  const options = { idempotencyKey: "k", timeoutMs: 200_000, signal: controller.signal };
+  const sleeping = Promise.allSettled([mesh.get("sleeper", key, options).sleep()]);
+  await expect.poll(look, PATIENT).toBe("asleep");
+  const opened = writer.openAll([key]);
+  await expect.poll(() => writer.isOpening(), PATIENT).toBe(true);
+  // Time for the call to leave this node.
+  await sleep(2000);
+  other.kill("SIGKILL");
+  await expect.poll(() => mesh.get("sleeper", key).node(), PATIENT).toBe(process.pid);
+  await expect.poll(look, PATIENT).toBe("asleep");
+  await writer.abortOpening();
+  await sleep(500);
+  controller.abort();
+  await sleeping;
+  expect(await opened).toEqual(["opened"]);
+  expect(await look()).toBe("open");
 }, 240_000);
 
 test("a keyed call that was aborted is not repeated after its node is killed", async () => {

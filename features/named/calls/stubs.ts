@@ -28,6 +28,7 @@ import {
 } from "./call-header.ts";
 import { CALL_TIMEOUT_MS, withName } from "./calls.ts";
 import { Verb } from "./protocol.ts";
+import { isNodeLoss } from "./request-keys.ts";
 import { readStream, type StreamOptions, streamNeedsReader } from "./stream-reader.ts";
 
 /** The options of either form of `get`. */
@@ -66,7 +67,7 @@ const OPTIONS: readonly string[] = [
 ];
 const GET_OPTIONS = [...OPTIONS, "oneWay"];
 
-/** How often a call with an idempotency key or ticket is resent after its agent's node was lost. */
+/** How often a call with an idempotency key or ticket is resent after MESH_CALL_UNCERTAIN. */
 const UNCERTAIN_RETRIES = 3;
 
 type StubOptions = StreamOptions & { readonly oneWay?: boolean; readonly hasOwnTimeout?: boolean };
@@ -142,14 +143,17 @@ class Stub {
   }
 
   /**
-   * Resends the call after MESH_CALL_UNCERTAIN. That is safe, because the agent's next node knows whether the call has
-   * run.
+   * Resends the call if this node could not confirm it, or if its large result was lost. After the loss of the agent's node, the
+   * gateway has repeated it as often as is safe: see `call-repeats.ts`.
    */
   #sendUntilCertain(call: Call, retries: number): unknown {
-    const sent = this.#sendOnce(call);
+    let isFinal = false;
+    const sent = this.#sendOnce(call, (answer) => {
+      isFinal = isNodeLoss(answer);
+    });
     if (retries === 0 || !(sent instanceof Promise)) return sent;
     return sent.catch((error) => {
-      if (error?.code !== "MESH_CALL_UNCERTAIN") throw error;
+      if (isFinal || error?.code !== "MESH_CALL_UNCERTAIN") throw error;
       return this.#sendUntilCertain(call, retries - 1);
     });
   }
@@ -161,12 +165,15 @@ class Stub {
     return whole === undefined ? valueIn(answer, call) : whole.then((it) => valueIn(it, call));
   }
 
-  #sendOnce(call: Call): unknown {
+  #sendOnce(call: Call, onAnswer?: (answer: Answer) => void): unknown {
     declareTuple(call);
     if (this.#options.oneWay === true)
       return this.#caller.oneWay(this.#target, call, this.#options);
     return this.#caller.ask(this.#target, call, this.#options).then(
-      (answer) => this.#resultOf(answer, call),
+      (answer) => {
+        onAnswer?.(answer);
+        return this.#resultOf(answer, call);
+      },
       (error) => {
         // An action's own errors arrive as answers, so an error here comes from the runtime.
         const isEnded = error instanceof UndeliverableError || error instanceof AgentFailedError;

@@ -3,7 +3,7 @@ import { MeshError } from "../../../base/api/actor/errors.ts";
 import { ready } from "../../../base/api/actor/result.ts";
 import { actionOf, argumentsOf, type Call, isWake } from "../../../base/api/named/call.ts";
 import { wallNowMs } from "../../../base/platform/clock.ts";
-import { FrameKind } from "../../../mailbox/frame.ts";
+import { FrameKind, repeatFlagOf } from "../../../mailbox/frame.ts";
 import type { Activation } from "../activation.ts";
 import { detachTurn, handleAbort, isAwaited } from "../caller-ties.ts";
 import { callOf, fieldsOf, type HeaderFields } from "../calls/call-header.ts";
@@ -111,6 +111,8 @@ export class RunTurns {
     const result = isMessage ? this.#answerRepeat(transaction, call, own) : NO_RUN;
     if (result !== NO_RUN) return result;
     const rows = new RunRows(this.#parts, { activation });
+    const isRepeated = repeatFlagOf(this.#parts.thread.view.custody.typeOf(cell.slot)) !== 0;
+    const isJoin = header.isJoin || (isRepeated && header.parentRun !== undefined);
     return this.#outcomes.after(
       cell,
       fromStore(this.#parts.thread, cell, () => rows.load(own)),
@@ -121,7 +123,7 @@ export class RunTurns {
           return this.#delete(transaction, call, own, undefined, mark);
         }
         if (own.status === "finished") return this.#answerFinished(transaction, call, stored);
-        const error = header.isJoin && own.status !== "open" && storedErrorOf(stored.call);
+        const error = isJoin && own.status !== "open" && storedErrorOf(stored.call);
         if (error) return this.#outcomes.read(activation, cell, ready(error));
         return this.#resume(transaction, call, stored, isMessage);
       },

@@ -1,13 +1,7 @@
-import type { PayloadReader } from "../../../../actors/messaging/payload-reader.ts";
-import type { PendingAsks } from "../../../../actors/messaging/pending-asks.ts";
 import type { ThreadContext } from "../../../../actors/thread/context.ts";
-import { isOutside } from "../../../../actors/thread/message-id.ts";
-import { isCall } from "../../../../base/api/named/call.ts";
-import * as Frame from "../../../../mailbox/frame-fields.ts";
-import { SLOT_FRAME } from "../../../../mailbox/layout.ts";
-import { headerOf, isSafeToRepeat } from "../../../named/calls/call-header.ts";
 import { nameOf } from "../transport/node-message.ts";
-import { type Held, isAwaitedCall } from "./held-message.ts";
+import type { CallRepeats } from "./call-repeats.ts";
+import type { Held } from "./held-message.ts";
 import type { HeldMessages } from "./held-messages.ts";
 import type { RemoteReplies } from "./remote-replies.ts";
 import type { SectorMap } from "./sector-map.ts";
@@ -17,8 +11,7 @@ export interface DeliveryReportsParts {
   readonly thread: ThreadContext;
   readonly held: HeldMessages;
   readonly map: SectorMap;
-  readonly payloadReader: PayloadReader;
-  readonly asks: PendingAsks;
+  readonly repeats: CallRepeats;
   readonly answers: RemoteReplies;
   /** Sends a message to its sector's present host. */
   readonly route: (held: Held) => void;
@@ -29,17 +22,15 @@ export class DeliveryReports {
   readonly #thread: ThreadContext;
   readonly #held: HeldMessages;
   readonly #map: SectorMap;
-  readonly #payloadReader: PayloadReader;
-  readonly #asks: PendingAsks;
+  readonly #repeats: CallRepeats;
   readonly #answers: RemoteReplies;
   readonly #route: (held: Held) => void;
 
-  constructor({ thread, held, map, payloadReader, asks, answers, route }: DeliveryReportsParts) {
+  constructor({ thread, held, map, repeats, answers, route }: DeliveryReportsParts) {
     this.#thread = thread;
     this.#held = held;
     this.#map = map;
-    this.#payloadReader = payloadReader;
-    this.#asks = asks;
+    this.#repeats = repeats;
     this.#answers = answers;
     this.#route = route;
   }
@@ -88,31 +79,14 @@ export class DeliveryReports {
 
   readonly #onLost = (held: Held): void => {
     const node = held.node as string;
-    if (held.isSentCall && !this.#mayRepeat(held)) {
+    if (held.isSentCall && !this.#repeats.admit(held)) {
       this.#answers.lose(held.slot, nameOf(node));
       this.#held.end(held.id, held.slot);
       return;
     }
-    held.isRepeatedCall ||= held.isSentCall;
     held.isSentCall = false;
     held.node = undefined;
     // The sector had already moved, and the message was waiting for the lost node's report.
     if (this.#map.hostOf(held.sector).node !== node) this.#route(held);
   };
-
-  /**
-   * Whether to send a call of the app or a client again from here, where it keeps its place. Its handle would retry it behind
-   * the later calls. Only once, because the call may be what ends its nodes.
-   */
-  #mayRepeat({ slot, isRepeatedCall }: Held): boolean {
-    const { view } = this.#thread;
-    const { custody, topology } = view;
-    if (isRepeatedCall || !isAwaitedCall(view, slot)) return false;
-    // An agent's own history decides how it repeats a call.
-    if (!isOutside(topology, custody.sourceOf(slot))) return false;
-    // The caller has aborted it, and only the lost node may have been told.
-    if (!this.#asks.isPending(Frame.operation(custody.doubles, slot + SLOT_FRAME))) return false;
-    const call = this.#payloadReader.decodeSlot(slot);
-    return isCall(call) && isSafeToRepeat(headerOf(call));
-  }
 }

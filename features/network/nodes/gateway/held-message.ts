@@ -30,8 +30,8 @@ export interface Held {
    * run it twice.
    */
   isSentCall: boolean;
-  /** The message is such a call, and is sent again because a node that had it was lost. */
-  isRepeatedCall: boolean;
+  /** How often such a call has been sent again because a node that had it was lost. */
+  repeats: number;
   /** The tier that `node` knows for that call: see `remote-tiers.ts`. */
   sentTier: number;
   /** `node` has returned the message undelivered, and the message waits to be sent again. */
@@ -58,7 +58,7 @@ export function nothingHeld(): Held {
     isTaken: false,
     isUnwritten: false,
     isSentCall: false,
-    isRepeatedCall: false,
+    repeats: 0,
     sentTier: 0,
     isReturned: false,
   };

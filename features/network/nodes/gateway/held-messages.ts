@@ -104,7 +104,7 @@ export class HeldMessages {
     held.node = undefined;
     held.unsentTo = undefined;
     held.isSentCall = false;
-    held.isRepeatedCall = false;
+    held.repeats = 0;
     held.isReturned = false;
     held.name = name;
     held.isTaken = isTaken;

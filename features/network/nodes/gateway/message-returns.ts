@@ -1,6 +1,6 @@
 import type { Hooks } from "../../../../actors/hooks.ts";
 import { FrameRouter } from "../../../../actors/sending/frame-router.ts";
-import { FrameFlag, frameFlags } from "../../../../mailbox/frame.ts";
+import { FrameFlag, frameFlags, repeatFlagOf } from "../../../../mailbox/frame.ts";
 import * as Frame from "../../../../mailbox/frame-fields.ts";
 import { emptyHeader, type Header, readHeader } from "../../../../mailbox/header.ts";
 import { SLOT_FRAME } from "../../../../mailbox/layout.ts";
@@ -52,7 +52,7 @@ export function messageReturns(
       return "unreadable";
     }
     const type = Frame.type(custody.words, at);
-    header.flags |= frameFlags(type) & KEPT_FLAGS;
+    header.flags |= (frameFlags(type) & KEPT_FLAGS) | repeatFlagOf(type);
     const sent = broughtSendsAt(custody, at);
     length = frames.name(header, length, firstNameAt(custody, at), sent);
     if (!frames.place(header, length)) return "full";

@@ -7,6 +7,7 @@ import {
   frameKind,
   framePriority,
   frameType,
+  repeatFlagOf,
 } from "../../../../mailbox/frame.ts";
 import * as Frame from "../../../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../../../mailbox/layout.ts";
@@ -67,7 +68,7 @@ export function messageWriter(thread: ThreadContext, payloadReader: PayloadReade
     }
     if (payload > MAX_MESSAGE_BYTES) return DeadLetterCode.UNDECODABLE;
     const trail = trailAt(custody, at, flags);
-    const carried = (flags & (CARRIED | FrameFlag.DURABLE)) | FrameFlag.NAMED;
+    const carried = (flags & (CARRIED | FrameFlag.DURABLE)) | repeatFlagOf(type) | FrameFlag.NAMED;
     const word = block.add(id, epoch, frameType(frameKind(type), framePriority(type), carried));
     Frame.setTarget(block.words, word, Frame.target(words, at));
     // A spawned child is known only on its own node, so give the agent that it belongs to as the sender. Without a

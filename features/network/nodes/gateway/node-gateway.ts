@@ -24,6 +24,7 @@ import { outboundTierOf } from "../../../named/admission/call-tiers.ts";
 import { ANY_EPOCH, type MessageBlock } from "../transport/message-block.ts";
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
 import { AwaitingJournal } from "./awaiting-journal.ts";
+import { CallRepeats } from "./call-repeats.ts";
 import { CopyRules } from "./copy-rules.ts";
 import { DeliveryReports } from "./delivery-reports.ts";
 import { DeliveryWaits } from "./delivery-waits.ts";
@@ -86,6 +87,7 @@ export class NodeGateway implements Gateway {
   readonly #queues: NodeQueues;
   readonly #copyRules: CopyRules;
   readonly #obsolete: ObsoleteMessages;
+  readonly #repeats: CallRepeats;
   /** Set once this node is about to leave: the node that takes the tells for sectors without a host. */
   #successor: string | undefined;
   readonly #pendingAcks: PendingAcks;
@@ -138,7 +140,13 @@ export class NodeGateway implements Gateway {
     this.#copyRules = new CopyRules(parts, this.#unwritten, ports.losses);
     this.#obsolete = new ObsoleteMessages(parts, this.#held, this.#copyRules, this.#pendingAcks);
     const routing = { thread, held: this.#held, route: (held: Held): void => this.#route(held) };
-    this.reports = new DeliveryReports({ ...parts, ...routing, map, answers: this.#answers });
+    this.#repeats = new CallRepeats(parts, this.#held, this.#obsolete);
+    this.reports = new DeliveryReports({
+      ...routing,
+      map,
+      repeats: this.#repeats,
+      answers: this.#answers,
+    });
     this.lostSenders = new LostSenders(routing);
     const { durable } = this;
     this.#returnHome = messageReturns(parts, durable);
@@ -200,6 +208,7 @@ export class NodeGateway implements Gateway {
       name !== null &&
       (this.durable?.left(name) === true || this.#held.named(...name)?.isTaken === true);
     if (name !== null && !this.#winsOverCopy(name, slot, isTaken)) return true;
+    this.#repeats.noteAbort(slot);
     const held = this.#held.add(slot, sector, name, isTaken);
     const sender = Frame.source(words, slot + SLOT_FRAME);
     const isOfTurn = this.#copyRules.mustWait(held, sender);
@@ -588,5 +597,6 @@ export class NodeGateway implements Gateway {
     this.inbound.early.dropExpired(nowMs);
     this.deliveries.sweep(nowMs);
     this.#held.sweep(nowMs);
+    this.#repeats.sweep();
   }
 }

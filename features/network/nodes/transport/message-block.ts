@@ -7,6 +7,7 @@ import {
   frameFlags,
   frameKind,
   framePriority,
+  repeatFlagOf,
 } from "../../../../mailbox/frame.ts";
 import * as Frame from "../../../../mailbox/frame-fields.ts";
 import type { Header } from "../../../../mailbox/header.ts";
@@ -190,7 +191,7 @@ export class MessageBlock implements FrameMemory, FrameBody {
     const deadlineMs = Frame.deadlineMs(doubles, word);
     header.kind = frameKind(type);
     header.priority = framePriority(type);
-    header.flags = (frameFlags(type) & CARRIED) | FrameFlag.NAMED;
+    header.flags = (frameFlags(type) & CARRIED) | repeatFlagOf(type) | FrameFlag.NAMED;
     header.target = Frame.target(words, word);
     header.source = Frame.source(words, word);
     header.createdMs = Frame.createdMs(doubles, word) - offsetMs;
