@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { describeError, formatError, reviveError, withoutInternals } from "./error-details.ts";
+import { InvalidOptionError } from "./errors.ts";
 
 test("an error is the same after JSON, with its properties, causes and aggregated errors", () => {
   const inner = Object.assign(new RangeError("too far"), { code: 7, socket: {}, isFatal: true });
@@ -37,4 +38,11 @@ test.each([400, 1000, 4096, 8192])("fits an endless chain of huge errors into %i
   expect(Buffer.byteLength(JSON.stringify(details))).toBeLessThanOrEqual(max);
   expect(details.message).not.toMatch(/\p{Surrogate}/u);
   if (max >= 1000) expect(details.stack).toContain("error-details.test.ts");
+});
+
+test("an invalid option shows a value that has no text", () => {
+  const messages = [[], [""], ""].map(
+    (value) => new InvalidOptionError("select", value, "a name").message,
+  );
+  expect(messages.map((message) => message.split("got ")[1])).toEqual(["[]", '[""]', '""']);
 });

@@ -120,7 +120,8 @@ function inspectBriefly(value: unknown): string {
 
 function textOf(value: unknown): string {
   try {
-    return String(value);
+    // An empty list has no text.
+    return String(value) || JSON.stringify(value);
   } catch {
     // An object without a prototype, or a list that is nested too deeply.
     return Object.prototype.toString.call(value);
