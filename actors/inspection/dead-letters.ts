@@ -54,7 +54,12 @@ const WINDOW_MS = 60_000;
 const MAX_COUNTED_TARGETS = 1000;
 
 /** Letters for these reasons wait for a repair of their agent, which often takes a new deploy. So a stop stores them. */
-const AWAITS_REPAIR: ReadonlySet<DeadLetterReason> = new Set(["failed", "quarantined", "poison"]);
+const AWAITS_REPAIR: ReadonlySet<DeadLetterReason> = new Set([
+  "failed",
+  "refused",
+  "quarantined",
+  "poison",
+]);
 
 type Counts = Record<DeadLetterReason, number>;
 

@@ -189,3 +189,19 @@ test("a restart by hand reports the turn that it interrupts, whose letter outlas
   await mesh.redeploy();
   expect([await sumOf(ONE), mesh.deadLetters.list()]).toEqual([1, []]);
 });
+
+test("the letter of a refused tell outlasts a stop, and can be replayed after the repair", async () => {
+  let isRepaired = false;
+  const { mesh, sumOf } = await meshOf({
+    add: (state) => (isRepaired ? void state.sum++ : refuse("NOT_YET", "wait for the repair")),
+  });
+  mesh.tell(ONE, "add");
+  await mesh.settle();
+  await mesh.redeploy();
+  expect(mesh.deadLetters.list()).toMatchObject([{ reason: "refused", target: ONE }]);
+  isRepaired = true;
+  await mesh.deadLetters.replayAll();
+  await mesh.settle();
+  await mesh.redeploy();
+  expect([await sumOf(ONE), mesh.deadLetters.list()]).toEqual([1, []]);
+});
