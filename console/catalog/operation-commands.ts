@@ -89,7 +89,7 @@ const OPERATION = {
     schema: arrivalTime().optional(),
     help:
       'when agents should be READY: "in 500ms", "in 10 minutes", 18:30 (the next such local time), a date, earliest-quorum (default; the soonest the quorum is ' +
-      "expected) or now (each as soon as it can)",
+      "expected) or now (no T: each handles it at once, and no act runs)",
     value: "time",
     takesWords: true,
     complete: ["earliest-quorum", "now"],
