@@ -132,8 +132,8 @@ export class Transaction {
   argumentsDigest: string | undefined = undefined;
   /** The caller is a run, and the reply must tell that run that this call changed nothing. */
   isUnchangedCall = false;
-  /** The call gets the stored result of an action that has caught its cancellation. */
-  repeatsCancelledCall = false;
+  /** Set if the call gets the stored result of an earlier copy: whether that copy's action caught its cancellation. */
+  wasFirstCopyCancelled: boolean | undefined = undefined;
   events: EventChanges | undefined = undefined;
   /**
    * The volatile events emitted so far. They do not count as a change, so a call that has only read needs no commit for

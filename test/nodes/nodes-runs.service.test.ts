@@ -1,7 +1,7 @@
 // Runs on several nodes, while the node of the agents that they call stops or dies.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { statSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
@@ -18,7 +18,7 @@ const KEYS = ["a", "b", "c", "d", "e", "f"];
 const ROUNDS = 6;
 const PATIENT = { timeout: 120_000, interval: 200 };
 
-const KINDS = `import { appendFileSync } from "node:fs";
+const KINDS = `import { appendFileSync, existsSync } from "node:fs";
 import { defineKind, signal } from "${PACKAGE}";
 const busy = () => new Promise((resolve) => setTimeout(resolve, 100));
 export const desk = defineKind({ state: () => ({ all: 0, where: 0, active: 0, delegate: 0, call: 0 }), index: () => ({ isOpen: true }), actions: {
@@ -68,6 +68,43 @@ export const writer = defineKind({ state: () => ({}), actions: {
   },
   isOpening: { read: () => globalThis.opening !== undefined },
   abortOpening: { read: () => globalThis.opening.abort() },
+} });
+const fileOf = (name) => new URL(name, import.meta.url);
+const mark = (name) => appendFileSync(fileOf(name), process.pid + " ");
+async function until(name) {
+  while (!existsSync(fileOf(name))) await busy();
+}
+export const account = defineKind({
+  state: () => ({ charged: 0 }),
+  async onLoad() {
+    if (!existsSync(fileOf("slow"))) return;
+    mark("loading");
+    await until("loaded");
+  },
+  actions: {
+    node: { read: () => process.pid },
+    async charge(ctx) {
+      mark("charging");
+      await until("approved");
+      mark("charged");
+      return ++ctx.state.charged;
+    },
+    charged: { read: (ctx) => ctx.state.charged },
+  },
+});
+export const shop = defineKind({ state: () => ({}), actions: {
+  node: { read: () => process.pid },
+  buy(ctx, key) {
+    const { signal } = (globalThis.buying = new AbortController());
+    return ctx.get(account, key, { signal, timeoutMs: 120_000 }).charge();
+  },
+  abort: { read: () => globalThis.buying.abort() },
+  async order(ctx, key) {
+    await ctx.step("begin", () => {});
+    mark("ordering");
+    await ctx.get(account, key, { timeoutMs: 600_000 }).charge();
+  },
+  cancel: { interrupts: true, run() {} },
 } });
 export const parent = defineKind({ state: () => ({}), actions: {
   plan: (ctx) => void ctx.schedule.after(1000, "look"),
@@ -133,6 +170,9 @@ async function twoNodes(database: string) {
   postgres.sql(`CREATE DATABASE ${database}`);
   writeFileSync(join(root, "kinds.mjs"), KINDS);
   writeFileSync(join(root, "node.mjs"), NODE);
+  const cable = await Cable.to(Number(new URL(nats.url).port));
+  onTestFinished(() => cable.close());
+  const urls = { one: nats.url, two: `nats://127.0.0.1:${cable.port}` };
   const optionsOf = (name) => ({
     kinds: join(root, "kinds.mjs"),
     dataDir: join(root, name),
@@ -141,7 +181,7 @@ async function twoNodes(database: string) {
     workers: 1,
     watchdogMs: 60_000,
     store: { url: postgres.url(database), password: OWNER_PASSWORD, node: name },
-    nodes: { join: nats.url, secret: "s".repeat(32), name, leaseMs: 4000, drainMs: 100 },
+    nodes: { join: urls[name], secret: "s".repeat(32), name, leaseMs: 4000, drainMs: 100 },
   });
   const mesh = await createMesh(optionsOf("one"));
   onTestFinished(() => mesh.stop());
@@ -150,7 +190,13 @@ async function twoNodes(database: string) {
   await once(other.stdout, "data");
   const sharing = () => mesh.status().nodes.nodes.filter(({ sectors }) => sectors > 0);
   await expect.poll(sharing, PATIENT).toHaveLength(2);
-  return { mesh, other };
+  const marks = {
+    put: (name) => writeFileSync(join(root, name), ""),
+    read: (name) => (existsSync(join(root, name)) ? readFileSync(join(root, name), "utf8") : ""),
+    madeBy: (name, pid) =>
+      expect.poll(() => marks.read(name).split(" "), PATIENT).toContain(`${pid}`),
+  };
+  return { mesh, other, cable, marks, sharing };
 }
 
 /** The key of an agent that runs in the process `pid`. */
@@ -254,6 +300,49 @@ test("an action that aborts a repeated call learns its result, because the lost 
   expect(await look()).toBe("open");
 }, 240_000);
 
+test("a repeat that is aborted while its agent loads gives the result that the lost node has stored", async () => {
+  const { mesh, other, cable, marks } = await twoNodes("loading");
+  const shop = mesh.get("shop", await agentOn(mesh, "shop", process.pid), { timeoutMs: 200_000 });
+  const key = await agentOn(mesh, "account", other.pid);
+  const bought = shop.buy(key);
+  await marks.madeBy("charging", other.pid);
+  cable.stall("up");
+  marks.put("approved");
+  await marks.madeBy("charged", other.pid);
+  // Time for the commit to reach the database.
+  await sleep(1500);
+  marks.put("slow");
+  other.kill("SIGKILL");
+  await marks.madeBy("loading", process.pid);
+  await sleep(1500);
+  await shop.abort();
+  await sleep(500);
+  marks.put("loaded");
+  expect([await bought, await mesh.get("account", key).charged()]).toEqual([1, 1]);
+}, 240_000);
+
+test("a paused node that returns does not send the call of a run that was cancelled meanwhile", async () => {
+  const { mesh, other, marks, sharing } = await twoNodes("cancelled");
+  const shop = await agentOn(mesh, "shop", other.pid);
+  const key = await agentOn(mesh, "account", process.pid);
+  const account = mesh.get("account", key, { timeoutMs: 200_000 });
+  const ahead = account.charge();
+  await marks.madeBy("charging", process.pid);
+  await mesh.get("shop", shop, { oneWay: true }).order(key);
+  await marks.madeBy("ordering", other.pid);
+  // Time for the run's call to reach the account's mailbox.
+  await sleep(1500);
+  other.kill("SIGSTOP");
+  await marks.madeBy("ordering", process.pid);
+  await mesh.get("shop", shop, { timeoutMs: 200_000 }).cancel();
+  marks.put("approved");
+  await ahead;
+  other.kill("SIGCONT");
+  await expect.poll(sharing, PATIENT).toHaveLength(2);
+  await sleep(3000);
+  expect(await account.charged()).toBe(1);
+}, 240_000);
+
 test("a keyed call that was aborted is not repeated after its node is killed", async () => {
   const { mesh, other } = await twoNodes("unwanted");
   const sleepers = (options = {}) =>
@@ -276,11 +365,10 @@ test("a keyed call that was aborted is not repeated after its node is killed", a
 }, 240_000);
 
 test("a paused node that returns does not run the calls that have been reported as uncertain", async () => {
-  const { mesh, other } = await twoNodes("paused");
+  const { mesh, other, sharing } = await twoNodes("paused");
   const keys = Array.from({ length: 12 }, (_, i) => `s${i}`);
   const each = (action, options = {}) =>
     keys.map((key) => mesh.get("sleeper", key, options)[action]());
-  const sharing = () => mesh.status().nodes.nodes.filter(({ sectors }) => sectors > 0);
   await Promise.all(each("open"));
   const controller = new AbortController();
   const sleeping = each("sleep", { signal: controller.signal, timeoutMs: 600_000 });

@@ -177,7 +177,7 @@ export function onceByKey(
         first.digest === digest ||
         first.digest === digestOf(codec.copyOf(args, "arguments"));
       if (!isSame) throw keyReused(transaction.action, ctx.address);
-      transaction.repeatsCancelledCall = first.wasCancelled === true;
+      transaction.wasFirstCopyCancelled = first.wasCancelled === true;
       return first.result;
     }
     if (mustJoin && transaction.run?.stored === undefined) {

@@ -434,9 +434,9 @@ export class ActionOutcomes {
     const place =
       kind === FrameKind.ASK ? activation.subscribers?.placeAfter(transaction) : undefined;
     const wasCancelled =
-      transaction.repeatsCancelledCall ||
-      transaction.run?.cancellation.isDelivered === true ||
-      (transaction.isAborted && transaction.hasOnlyRead(this.#parts.codec));
+      transaction.wasFirstCopyCancelled ??
+      (transaction.run?.cancellation.isDelivered === true ||
+        (transaction.isAborted && transaction.hasOnlyRead(this.#parts.codec)));
     const isMarked = (isUnchangedCall || wasCancelled) && kind === FrameKind.ASK;
     if (place === undefined && !isMarked) {
       if (result === undefined || kind === FrameKind.TELL) return undefined;

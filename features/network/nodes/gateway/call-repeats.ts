@@ -11,9 +11,8 @@ import { kindOf } from "../../../../base/coordination/topology/topology.ts";
 import { FrameFlag, FrameKind } from "../../../../mailbox/frame.ts";
 import * as Frame from "../../../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../../../mailbox/layout.ts";
-import { firstNameAt } from "../../../../mailbox/origin-id.ts";
 import { headerOf, isSafeToRepeat } from "../../../named/calls/call-header.ts";
-import { type Held, isAwaitedCall } from "./held-message.ts";
+import { callKeyOf, type Held, isAwaitedCall } from "./held-message.ts";
 import type { HeldMessages } from "./held-messages.ts";
 import type { ObsoleteMessages } from "./obsolete-messages.ts";
 
@@ -26,7 +25,7 @@ export class CallRepeats {
   readonly #payloadReader: PayloadReader;
   readonly #held: HeldMessages;
   readonly #obsolete: ObsoleteMessages;
-  /** The names of the calls that their callers have aborted. Only the node that has such a call is told of that. */
+  /** The keys of the calls that their callers have aborted. Only the node that has such a call is told of that. */
   #aborted = new Set<string>();
 
   constructor(
@@ -51,11 +50,8 @@ export class CallRepeats {
 
   /** Forgets the aborts of calls that have ended. */
   sweep(): void {
-    // The names of spilled calls cannot be read until they are back in custody.
-    if (this.#aborted.size === 0 || this.#held.size > this.#held.inCustody.size) return;
-    const calls = this.#held.inCustody.filter(({ slot }) => isAwaitedCall(this.#thread.view, slot));
-    const keys = calls.map(({ slot }) => this.#keyOf(slot));
-    this.#aborted = new Set(keys.filter((key) => this.#aborted.has(key)));
+    if (this.#aborted.size === 0) return;
+    this.#aborted = new Set(this.#held.callKeys().filter((key) => this.#aborted.has(key)));
   }
 
   /** Marks a call whose node is lost as a repeat. Returns false if it could run twice, or is no longer wanted. */
@@ -63,7 +59,7 @@ export class CallRepeats {
     const { view } = this.#thread;
     const { slot } = held;
     if (held.repeats === MAX_REPEATS || !isAwaitedCall(view, slot)) return false;
-    if (this.#aborted.has(this.#keyOf(slot))) return false;
+    if (this.#aborted.has(callKeyOf(view.custody, slot))) return false;
     // The caller's action continues on another node, which may have cancelled the call.
     if (this.#obsolete.isLost(view.custody.sourceOf(slot))) return false;
     const call = this.#payloadReader.decodeSlot(slot);
@@ -71,11 +67,5 @@ export class CallRepeats {
     held.repeats++;
     Frame.addFlags(view.custody.words, slot + SLOT_FRAME, FrameFlag.REPEATED);
     return true;
-  }
-
-  #keyOf(slot: number): string {
-    const { custody } = this.#thread.view;
-    const [, sequence, createdMs] = firstNameAt(custody, slot + SLOT_FRAME);
-    return askKeyOf(custody.sourceOf(slot), sequence, createdMs);
   }
 }

@@ -1,8 +1,11 @@
+import { askKeyOf } from "../../../../actors/messaging/aborts.ts";
 import type { ThreadView } from "../../../../actors/thread/memory.ts";
 import { kindOf } from "../../../../base/coordination/topology/topology.ts";
+import type { Custody } from "../../../../mailbox/custody.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../../../mailbox/frame.ts";
 import * as Frame from "../../../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../../../mailbox/layout.ts";
+import { firstNameAt } from "../../../../mailbox/origin-id.ts";
 import type { DurableName } from "./inbound-durable.ts";
 
 /** A message for a remote agent. It stays in main's custody until that node reports it finished. */
@@ -71,6 +74,12 @@ export function isAwaitedCall({ custody, topology }: ThreadView, slot: number): 
     Frame.kind(custody.words, at) === FrameKind.ASK &&
     kindOf(topology, Frame.target(custody.words, at)) === "coordinator"
   );
+}
+
+/** The key by which an abort names the call in `slot`. */
+export function callKeyOf(custody: Custody, slot: number): string {
+  const [, sequence, createdMs] = firstNameAt(custody, slot + SLOT_FRAME);
+  return askKeyOf(custody.sourceOf(slot), sequence, createdMs);
 }
 
 /** Whether the message is a tell or an ask that this node sends again if it gets no report. */

@@ -7,7 +7,7 @@ import * as Frame from "../../../../mailbox/frame-fields.ts";
 import { Count, SLOT_FRAME } from "../../../../mailbox/layout.ts";
 import { NameMap } from "../../../../storage/journal/name-map.ts";
 import type { DeliveryWaits } from "./delivery-waits.ts";
-import { type Held, nothingHeld } from "./held-message.ts";
+import { callKeyOf, type Held, isAwaitedCall, nothingHeld } from "./held-message.ts";
 import type { DurableName } from "./inbound-durable.ts";
 import { PROMISED } from "./message-returns.ts";
 import { NumberedEntries } from "./numbered-entries.ts";
@@ -124,7 +124,15 @@ export class HeldMessages {
     for (const [, held] of this.#held) if (held.isSentCall) yield held;
   }
 
-  /** Frees the custody of those calls. See {@link SpilledCalls}. */
+  /** The keys of all calls, including spilled ones. */
+  callKeys(): string[] {
+    const { view } = this.#thread;
+    const calls = this.#held.filter(({ slot }) => isAwaitedCall(view, slot));
+    const spilled = Array.from(this.#spilled.calls.values(), ({ key }) => key);
+    return [...spilled, ...calls.map(({ slot }) => callKeyOf(view.custody, slot))];
+  }
+
+  /** Frees the custody of the sent calls. See {@link SpilledCalls}. */
   spillSentCalls(): void {
     for (const held of this.sentCalls()) {
       this.#forget(held.id, held.slot);

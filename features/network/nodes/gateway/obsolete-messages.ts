@@ -6,7 +6,11 @@ import type { StartTell } from "../../../../actors/thread/control-requests.ts";
 import { getOrCreate } from "../../../../base/coordination/primitives/bounded-map.ts";
 import { attempt } from "../../../../base/coordination/primitives/values.ts";
 import { staysDown } from "../../../../base/coordination/registry/agent-state.ts";
-import { isFixedRow, sectorOf } from "../../../../base/coordination/topology/topology.ts";
+import {
+  isFixedRow,
+  isNamedRow,
+  sectorOf,
+} from "../../../../base/coordination/topology/topology.ts";
 import { FrameFlag, FrameKind, frameFlags } from "../../../../mailbox/frame.ts";
 import * as Frame from "../../../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../../../mailbox/layout.ts";
@@ -67,8 +71,8 @@ export class ObsoleteMessages {
   }
 
   /**
-   * Whether a sector's next node makes this message again: a wake, a signal of a lost sector, or the call of an
-   * interrupted turn. That call could take effect twice, and a wake or call would delay this node's stop for as long as its agent is busy.
+   * Whether a sector's next node makes this message again: a wake, a signal of a lost sector, or the call of a lost or
+   * interrupted action. That call could take effect twice or after its cancellation, and a wake or call would delay this node's stop for as long as its agent is busy.
    */
   isMadeAgain(slot: number): boolean {
     const { view } = this.#thread;
@@ -76,6 +80,8 @@ export class ObsoleteMessages {
     const source = Frame.source(view.custody.words, at);
     if (Frame.kind(view.custody.words, at) === FrameKind.SIGNAL)
       return this.#lostSectors.has(sectorOf(view.topology, source));
+    if (this.isLost(source) && isNamedRow(view.topology, source) && isAwaitedCall(view, slot))
+      return true;
     const turn = this.#interrupted.get(source);
     if (turn === undefined) return isWakeMessage(view, slot);
     const createdMs = Frame.createdMs(view.custody.doubles, at);

@@ -3,7 +3,7 @@ import type { Custody } from "../../../../mailbox/custody.ts";
 import * as Frame from "../../../../mailbox/frame-fields.ts";
 import { SLOT_FRAME, SLOT_HEADER_BYTES } from "../../../../mailbox/layout.ts";
 import { FULL } from "../../../../mailbox/ring.ts";
-import type { Held } from "./held-message.ts";
+import { callKeyOf, type Held } from "./held-message.ts";
 import { LaneQueue } from "./lane-queue.ts";
 
 /** A call that has left custody, with the fields of its frame that are needed meanwhile. */
@@ -12,6 +12,8 @@ export interface SpilledCall {
   readonly source: number;
   /** The number of the ask on its sender's thread. */
   readonly ask: number;
+  /** See {@link callKeyOf}. */
+  readonly key: string;
   /** 0 for none. */
   deadlineMs: number;
   /** The contents of its slot. */
@@ -49,6 +51,7 @@ export class SpilledCalls {
       held: { ...held, counted: false },
       source: Frame.source(words, at),
       ask: Frame.operation(doubles, at),
+      key: callKeyOf(this.#custody, slot),
       deadlineMs: Frame.deadlineMs(doubles, at),
       bytes: bytes.slice(slot * 4, at * 4 + Frame.length(words, at)),
     });
