@@ -8,6 +8,7 @@ import {
   type AgendaItem,
   type AgendaRecord,
   decodeItem,
+  isRecord,
   keyOf,
   loadsAgents,
   recordBefore,
@@ -62,6 +63,7 @@ export class UnfinishedOperations {
         else keeper.adopt(keyOf(decodeItem(bytes)), number);
       const items = (agenda.nodes?.items() ?? kept).map(decodeItem);
       const dropped = unfinished.operations.filter((operation) => {
+        if (this.#isOfRemovedSchedule(operation, items)) return true;
         const record = this.#recordToBeginAgain(operation, items, nowMs);
         return record !== undefined && unsent.push(record) > 0;
       });
@@ -81,6 +83,13 @@ export class UnfinishedOperations {
       unsent,
     });
     if (agenda.nodes === undefined) agenda.lead(keeper === undefined ? [] : kept);
+  }
+
+  /** On several nodes, its agents could act before the next orchestrator has withdrawn it. A single node does that at once. */
+  #isOfRemovedSchedule({ messageId }: UnfinishedOperation, items: readonly AgendaItem[]): boolean {
+    const { agenda } = this.#ports;
+    const schedule = items.filter(isRecord).find((each) => each.messageId === messageId)?.schedule;
+    return agenda.nodes !== undefined && schedule !== undefined && !agenda.declares(schedule);
   }
 
   /** The record of an operation that loads its agents again: none has acted, and they have other rows now. */

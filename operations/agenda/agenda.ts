@@ -235,6 +235,11 @@ export class Agenda {
     if (!this.#isHeld() && !this.#schedules.isSettling) this.catchUp.sendDue();
   }
 
+  /** Whether this release has a schedule with that name. */
+  declares(schedule: string): boolean {
+    return this.#schedules.get(schedule) !== undefined;
+  }
+
   /** Throws InvalidOptionError if a schedule's selection or payload is wrong. Call it when the workers have published the kinds. */
   checkSchedules(): void {
     for (const schedule of this.#ports.schedules) this.#occurrences.check(schedule);

@@ -135,3 +135,25 @@ test.each(Array.from({ length: SEEDS }, (_, i) => FIRST + i))("seed %i", async (
   expect(states).toEqual(PUMPS.map(() => expected.acts));
   expect(plant.world.oracle.violation).toBeUndefined();
 });
+
+// Whether a journal or the next orchestrator is first depends on the seed.
+test.each(Array.from({ length: 10 }, (_, i) => i + 1))(
+  "after an outage, no journal resumes the overdue occurrence of a removed schedule (seed %i)",
+  async (seed) => {
+    const plant = new PumpNodes(seed, 3);
+    const at = (after) => new Date((Math.floor(after.getTime() / 20_000) + 1) * 20_000);
+    plant.schedules = { dose: { at, payload: { key: 1 }, windowMs: 15_000 } };
+    const nodes = await plant.open();
+    const leader = nodes.find(({ mesh }) => mesh.mainServices.operations.agenda.isLeading);
+    await plant.pass(21_000 - (plant.dateMs % 20_000));
+    await plant.pass(10_000);
+    const before = plant.acts.length;
+    expect(before).toBeGreaterThan(0);
+    for (const node of nodes) plant.kill(node);
+    await plant.pass(10_000);
+    plant.schedules = {};
+    for (const { name } of [...nodes.filter((node) => node !== leader), leader]) plant.start(name);
+    await plant.pass(15_000);
+    expect(plant.acts.length).toBe(before);
+  },
+);
