@@ -32,7 +32,7 @@ export interface Plan {
   readonly key: number;
   /** T. The driver fills it in once the mesh has chosen it. */
   arrivalMs: number | undefined;
-  readonly windowMs: number;
+  windowMs: number;
   readonly aheadMs: number;
   /** The number of classes of a priority-first cascade; otherwise 1. */
   readonly phases: number;

@@ -379,11 +379,20 @@ class OperationDriver {
       this.#log("cancelled", key, acted);
       call.isOver = true;
       this.ledger.cancelled(key, acted);
+      this.#widenWindowBefore(call.plan);
     };
     this.#whenSettled(this.#mesh.operations.cancel(call.id), onValue, (error) => {
       if (error.code === "MESH_STOPPED") this.ledger.mayHaveEnded(key);
       else if (error.code !== "MESH_UNKNOWN_OPERATION") this.#accuse(`cancel ${key}: ${error}`);
     });
+  }
+
+  /** A schedule's default window lasts until the next occurrence that is not cancelled. */
+  #widenWindowBefore({ schedule, arrivalMs, windowMs }: Plan): void {
+    if (schedule !== "often" || windowMs < 10 * MINUTE || arrivalMs <= this.#mesh.wallMs) return;
+    for (const { plan } of this.#occurrences)
+      if (plan.schedule === schedule && plan.arrivalMs + plan.windowMs === arrivalMs)
+        plan.windowMs += windowMs;
   }
 
   abort(): void {
