@@ -19,7 +19,7 @@ import type { SectorOperation } from "./sector-operation.ts";
 
 /** How long after T the turns begin that only wait for devices' reports, ms. Devices on this machine need the CPU at T. */
 const DEVICE_ACTS_MS = 15;
-/** Time that main gets to move T, if the wall clock has stepped just before it, ms. */
+/** Time that main gets to move T, if the wall clock was set back just before it, ms. */
 const MOVE_MS = 250;
 
 /** The collaborators of {@link ActRunner}. */
@@ -148,7 +148,7 @@ export class ActRunner {
     const { releases } = this.#thread;
     // The acts of the sectors before this one have taken time, which its own acts must be charged with.
     const nowMs = this.#thread.refreshClock();
-    if (this.#gates.takeWallStep(part)) {
+    if (this.#gates.takeStepBack(part)) {
       part.arrivalTimer = releases.schedule(nowMs + MOVE_MS, this.#onArrival, slot);
       return;
     }

@@ -81,11 +81,12 @@ export class OperationGates {
     return hasMoved ? times : undefined;
   }
 
-  /** True once for each step of the wall clock that the part's T has yet to follow. */
-  takeWallStep(part: SectorOperation): boolean {
-    const knownMs = part.wallOffsetMs;
-    if (knownMs === undefined) return false;
-    part.wallOffsetMs = wallOffsetMs(this.#thread.ports.clock);
-    return Math.abs(part.wallOffsetMs - knownMs) > MIN_STEP_MS;
+  /** True once for each step back of the wall clock that the part's T has yet to follow. After a step forward, T has passed anyway. */
+  takeStepBack(part: SectorOperation): boolean {
+    const offsetMs = wallOffsetMs(this.#thread.ports.clock);
+    if (part.wallOffsetMs === undefined || part.wallOffsetMs - offsetMs <= MIN_STEP_MS)
+      return false;
+    part.wallOffsetMs = offsetMs;
+    return true;
   }
 }

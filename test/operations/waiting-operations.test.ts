@@ -343,6 +343,27 @@ describe("an agent's state at its send decides", () => {
   });
 });
 
+test.each([
+  [MINUTE, 0],
+  [60 * MINUTE, 8],
+])(
+  "a step forward of the clock just after T delays no act, and counts against a window of %i ms",
+  async (windowMs, count) => {
+    const { mesh, acts, shed } = await plant({ prepareMs: () => 100, workers: 1 });
+    const at = Math.ceil(mesh.wallMs) + 10 * MINUTE;
+    shed({ at }, { windowMs });
+    await mesh.advance(at - mesh.wallMs);
+    expect(acts).toEqual([]);
+    // The next worker sets the timer for T again, and the step comes before that has fired.
+    await mesh.crashWorker();
+    mesh.stepWallClock(3 * MINUTE);
+    await mesh.advance(150);
+    expect(acts).toHaveLength(count);
+    await mesh.advance(MINUTE);
+    expect(acts).toHaveLength(count);
+  },
+);
+
 describe("operations whose T has passed at a restart", () => {
   const WINDOW = { windowMs: 60 * MINUTE };
 
