@@ -28,6 +28,19 @@ test.each([
   lock.release();
 });
 
+test.each(["a-file", "a-file/below"])("a directory that cannot be created is named: %s", (name) => {
+  writeFileSync(join(folder, "a-file"), "kept");
+  expect(() => lockFolder(join(folder, name, "lock"))).toThrow(
+    expect.objectContaining({
+      code: "MESH_DATA_UNWRITABLE",
+      message: expect.stringContaining(
+        `dataDir: cannot create the directory ${join(folder, name)}`,
+      ),
+    }),
+  );
+  expect(readFileSync(join(folder, "a-file"), "utf8")).toBe("kept");
+});
+
 test("a lock of this process is not taken over by way of a symbolic link", () => {
   const lock = lockFolder(join(folder, "real", "lock"));
   symlinkSync(join(folder, "real"), join(folder, "link"));

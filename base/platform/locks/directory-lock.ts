@@ -23,12 +23,12 @@ export interface FolderLock {
 
 /**
  * Locks a directory until the lock is released or this process ends. The directory is created when it is missing. Throws
- * MESH_DATA_IN_USE while it is locked, and MESH_DATA_UNWRITABLE when the lock's files cannot be written.
+ * MESH_DATA_IN_USE while it is locked, and MESH_DATA_UNWRITABLE when it or the lock's files cannot be written.
  *
  * The kernel holds the lock. The file at `path` names the holder, for the error of the next process.
  */
 export function lockFolder(path: string): FolderLock {
-  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+  createFolder(dirname(path));
   const key = join(realpathSync(dirname(path)), basename(path));
   const unlock = held.has(key) ? undefined : lockInKernel(key);
   if (unlock === undefined) throw inUse(path);
@@ -39,6 +39,19 @@ export function lockFolder(path: string): FolderLock {
     throw error;
   }
   return hold(key, unlock);
+}
+
+function createFolder(folder: string): void {
+  try {
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+  } catch (error) {
+    throw new MeshError(
+      "MESH_DATA_UNWRITABLE",
+      `dataDir: cannot create the directory ${folder} (${(error as Error).message}); ` +
+        "choose a path that is not a file, in a directory that this user may write to",
+      { cause: error },
+    );
+  }
 }
 
 function lockInKernel(path: string): (() => void) | undefined {
