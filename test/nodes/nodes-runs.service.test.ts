@@ -1,7 +1,7 @@
 // Runs on several nodes, while the node of the agents that they call stops or dies.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
@@ -77,6 +77,7 @@ async function until(name) {
 export const account = defineKind({
   state: () => ({ charged: 0 }),
   async onLoad() {
+    if (existsSync(fileOf("broken"))) process.exit(1);
     if (!existsSync(fileOf("slow"))) return;
     mark("loading");
     await until("loaded");
@@ -192,6 +193,7 @@ async function twoNodes(database: string) {
   await expect.poll(sharing, PATIENT).toHaveLength(2);
   const marks = {
     put: (name) => writeFileSync(join(root, name), ""),
+    remove: (name) => rmSync(join(root, name)),
     read: (name) => (existsSync(join(root, name)) ? readFileSync(join(root, name), "utf8") : ""),
     madeBy: (name, pid) =>
       expect.poll(() => marks.read(name).split(" "), PATIENT).toContain(`${pid}`),
@@ -319,6 +321,24 @@ test("a repeat that is aborted while its agent loads gives the result that the l
   await sleep(500);
   marks.put("loaded");
   expect([await bought, await mesh.get("account", key).charged()]).toEqual([1, 1]);
+}, 240_000);
+
+test("a keyed call stays uncertain if its repeat is refused, because the lost node may have run it", async () => {
+  const { mesh, other, cable, marks } = await twoNodes("refused");
+  const key = await agentOn(mesh, "account", other.pid);
+  const charged = mesh.get("account", key, { idempotencyKey: "k", timeoutMs: 120_000 }).charge();
+  await marks.madeBy("charging", other.pid);
+  cable.stall("up");
+  marks.put("approved");
+  await marks.madeBy("charged", other.pid);
+  // Time for the commit to reach the database.
+  await sleep(1500);
+  marks.put("broken");
+  other.kill("SIGKILL");
+  const error = await charged.catch((it) => it);
+  marks.remove("broken");
+  expect(await mesh.get("account", key, { timeoutMs: 60_000 }).charged()).toBe(1);
+  expect(error.code, error.message).toBe("MESH_CALL_UNCERTAIN");
 }, 240_000);
 
 test("a paused node that returns does not send the call of a run that was cancelled meanwhile", async () => {

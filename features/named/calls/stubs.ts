@@ -154,7 +154,10 @@ class Stub {
     if (retries === 0 || !(sent instanceof Promise)) return sent;
     return sent.catch((error) => {
       if (isFinal || error?.code !== "MESH_CALL_UNCERTAIN") throw error;
-      return this.#sendUntilCertain(call, retries - 1);
+      return Promise.resolve(this.#sendUntilCertain(call, retries - 1)).catch((next) => {
+        // A refusal says nothing about the earlier copy.
+        throw next instanceof UndeliverableError ? error : next;
+      });
     });
   }
 
