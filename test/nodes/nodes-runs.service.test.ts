@@ -1,7 +1,7 @@
 // Runs on several nodes, while the node of the agents that they call stops or dies.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
@@ -99,6 +99,7 @@ export const shop = defineKind({ state: () => ({}), actions: {
     const { signal } = (globalThis.buying = new AbortController());
     return ctx.get(account, key, { signal, timeoutMs: 120_000 }).charge();
   },
+  tryToBuy: (ctx, key) => ctx.get(account, key, { timeoutMs: 120_000 }).charge().catch(({ code }) => code),
   abort: { read: () => globalThis.buying.abort() },
   async order(ctx, key) {
     await ctx.step("begin", () => {});
@@ -193,7 +194,6 @@ async function twoNodes(database: string) {
   await expect.poll(sharing, PATIENT).toHaveLength(2);
   const marks = {
     put: (name) => writeFileSync(join(root, name), ""),
-    remove: (name) => rmSync(join(root, name)),
     read: (name) => (existsSync(join(root, name)) ? readFileSync(join(root, name), "utf8") : ""),
     madeBy: (name, pid) =>
       expect.poll(() => marks.read(name).split(" "), PATIENT).toContain(`${pid}`),
@@ -323,23 +323,26 @@ test("a repeat that is aborted while its agent loads gives the result that the l
   expect([await bought, await mesh.get("account", key).charged()]).toEqual([1, 1]);
 }, 240_000);
 
-test("a keyed call stays uncertain if its repeat is refused, because the lost node may have run it", async () => {
-  const { mesh, other, cable, marks } = await twoNodes("refused");
-  const key = await agentOn(mesh, "account", other.pid);
-  const charged = mesh.get("account", key, { idempotencyKey: "k", timeoutMs: 120_000 }).charge();
-  await marks.madeBy("charging", other.pid);
-  cable.stall("up");
-  marks.put("approved");
-  await marks.madeBy("charged", other.pid);
-  // Time for the commit to reach the database.
-  await sleep(1500);
-  marks.put("broken");
-  other.kill("SIGKILL");
-  const error = await charged.catch((it) => it);
-  marks.remove("broken");
-  expect(await mesh.get("account", key, { timeoutMs: 60_000 }).charged()).toBe(1);
-  expect(error.code, error.message).toBe("MESH_CALL_UNCERTAIN");
-}, 240_000);
+for (const caller of ["app", "action"])
+  test(`an ${caller}'s call stays uncertain if its repeat is refused, because the lost node may have run it`, async () => {
+    const { mesh, other, cable, marks } = await twoNodes(`refused_${caller}`);
+    const key = await agentOn(mesh, "account", other.pid);
+    const shop = mesh.get("shop", await agentOn(mesh, "shop", process.pid), { timeoutMs: 200_000 });
+    const account = mesh.get("account", key, { idempotencyKey: "k", timeoutMs: 120_000 });
+    const charged =
+      caller === "app" ? account.charge() : shop.tryToBuy(key).then((code) => ({ code }));
+    await marks.madeBy("charging", other.pid);
+    cable.stall("up");
+    marks.put("approved");
+    await marks.madeBy("charged", other.pid);
+    // Time for the commit to reach the database.
+    await sleep(1500);
+    marks.put("broken");
+    other.kill("SIGKILL");
+    const error = await charged.catch((it) => it);
+    expect(marks.read("charged")).toBe(`${other.pid} `);
+    expect(error.code, error.message).toBe("MESH_CALL_UNCERTAIN");
+  }, 240_000);
 
 test("a paused node that returns does not send the call of a run that was cancelled meanwhile", async () => {
   const { mesh, other, marks, sharing } = await twoNodes("cancelled");

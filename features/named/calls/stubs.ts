@@ -30,6 +30,7 @@ import { CALL_TIMEOUT_MS, withName } from "./calls.ts";
 import { Verb } from "./protocol.ts";
 import { isNodeLoss } from "./request-keys.ts";
 import { readStream, type StreamOptions, streamNeedsReader } from "./stream-reader.ts";
+import { errorOfRepeat } from "./uncertain-call.ts";
 
 /** The options of either form of `get`. */
 export type GetOptions = CallOptions | OneWayOptions;
@@ -155,8 +156,7 @@ class Stub {
     return sent.catch((error) => {
       if (isFinal || error?.code !== "MESH_CALL_UNCERTAIN") throw error;
       return Promise.resolve(this.#sendUntilCertain(call, retries - 1)).catch((next) => {
-        // A refusal says nothing about the earlier copy.
-        throw next instanceof UndeliverableError ? error : next;
+        throw errorOfRepeat(next);
       });
     });
   }

@@ -14,6 +14,7 @@ import {
 import { callOf, fieldsOf, headerOf, withoutHeader } from "../../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../../calls/calls.ts";
 import { fetchedAnswer, largeReplyOf } from "../../calls/large-results.ts";
+import { errorOfRepeat } from "../../calls/uncertain-call.ts";
 import type { Wait } from "../operation.ts";
 import { OpenCall } from "../ordinary/open-call.ts";
 import type { Run, RunParts } from "../run.ts";
@@ -68,7 +69,9 @@ export async function ordinaryCall(
     // As for a child: an action that has caught the cancellation has undone its work, whatever it returns.
     entry.isUnchanged = true;
     throw signal?.reason;
-  } catch (error) {
+  } catch (thrown) {
+    // During a stop, the handle reports a refusal as MESH_STOPPED.
+    const error = open.isRepeated && !run.isMeshStopping ? errorOfRepeat(thrown) : thrown;
     if (!open.isStopped) throw error;
     entry.isUnchanged ||= error instanceof UndeliverableError;
     if (!entry.isUnchanged) throw error;

@@ -11,6 +11,11 @@ export class OpenCall {
     this.#copies = earlierCopies;
   }
 
+  /** Whether another copy may have been sent before the latest. */
+  get isRepeated(): boolean {
+    return this.#copies > 1;
+  }
+
   /** Only the first copy is recalled. Dropping a later one would hide that the first has had its effect. */
   onSent(recall: () => void): void {
     this.#recall = this.#copies++ === 0 ? recall : undefined;
