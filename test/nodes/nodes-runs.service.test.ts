@@ -90,14 +90,25 @@ export const account = defineKind({
       mark("charged");
       return ++ctx.state.charged;
     },
+    async chargeFor(ctx, key) {
+      await ctx.get(list, key).push("held");
+      mark("charging");
+      try {
+        while (!existsSync(fileOf("approved"))) await ctx.sleep(100);
+      } catch (error) {
+        await ctx.get(list, key).push("released");
+        throw error;
+      }
+      return ++ctx.state.charged;
+    },
     charged: { read: (ctx) => ctx.state.charged },
   },
 });
 export const shop = defineKind({ state: () => ({}), actions: {
   node: { read: () => process.pid },
-  buy(ctx, key) {
+  buy(ctx, key, action = "charge") {
     const { signal } = (globalThis.buying = new AbortController());
-    return ctx.get(account, key, { signal, timeoutMs: 120_000 }).charge();
+    return ctx.get(account, key, { signal, timeoutMs: 120_000 })[action](key);
   },
   tryToBuy: (ctx, key) => ctx.get(account, key, { timeoutMs: 120_000 }).charge().catch(({ code }) => code),
   abort: { read: () => globalThis.buying.abort() },
@@ -276,7 +287,7 @@ for (const isRun of [false, true])
     expect(await lists()).toEqual(keys.map(() => items));
   }, 240_000);
 
-test("an action that aborts a repeated call learns its result, because the lost node may have run it", async () => {
+test("a repeat that is aborted while it waits for its agent does not run", async () => {
   const { mesh, other } = await twoNodes("recalled");
   const writer = mesh.get("writer", await agentOn(mesh, "writer", process.pid), {
     timeoutMs: 200_000,
@@ -298,8 +309,8 @@ test("an action that aborts a repeated call learns its result, because the lost 
   await sleep(500);
   controller.abort();
   await sleeping;
-  expect(await opened).toEqual(["opened"]);
-  expect(await look()).toBe("open");
+  expect(await opened).toEqual(["aborted"]);
+  expect(await look()).toBe("new");
 }, 240_000);
 
 test("a repeat that is aborted while its agent loads gives the result that the lost node has stored", async () => {
@@ -321,6 +332,62 @@ test("a repeat that is aborted while its agent loads gives the result that the l
   await sleep(500);
   marks.put("loaded");
   expect([await bought, await mesh.get("account", key).charged()]).toEqual([1, 1]);
+}, 240_000);
+
+for (const way of ["abort", "cancel", "caller"])
+  test(`an action's call that is stopped before the takeover does not run on the next node: ${way}`, async () => {
+    const { mesh, other, marks } = await twoNodes(`stopped_${way}`);
+    const shopKey = await agentOn(mesh, "shop", process.pid);
+    const shop = mesh.get("shop", shopKey, { timeoutMs: 200_000 });
+    const key = await agentOn(mesh, "account", other.pid);
+    const caller = new AbortController();
+    const options = { timeoutMs: 200_000, signal: caller.signal };
+    const bought = mesh
+      .get("shop", shopKey, options)
+      .buy(key)
+      .catch((error) => error);
+    await marks.madeBy("charging", other.pid);
+    other.kill("SIGKILL");
+    await once(other, "exit");
+    marks.put("approved");
+    await (way === "caller" ? caller.abort() : shop[way]());
+    expect(await bought).toMatchObject(
+      way === "cancel" ? { code: "MESH_CANCELLED" } : { name: "AbortError" },
+    );
+    // This call runs only after `buy` has ended.
+    await shop.cancel();
+    expect(await mesh.get("account", key, { timeoutMs: 60_000 }).charged()).toBe(0);
+    expect(marks.read("charging")).toBe(`${other.pid} `);
+  }, 240_000);
+
+test("a call that is aborted before the takeover gives the result that the lost node has stored", async () => {
+  const { mesh, other, cable, marks } = await twoNodes("aborted_late");
+  const shop = mesh.get("shop", await agentOn(mesh, "shop", process.pid), { timeoutMs: 200_000 });
+  const key = await agentOn(mesh, "account", other.pid);
+  const bought = shop.buy(key);
+  await marks.madeBy("charging", other.pid);
+  cable.stall("up");
+  marks.put("approved");
+  await marks.madeBy("charged", other.pid);
+  // Time for the commit to reach the database.
+  await sleep(1500);
+  other.kill("SIGKILL");
+  await shop.abort();
+  expect([await bought, await mesh.get("account", key).charged()]).toEqual([1, 1]);
+}, 240_000);
+
+test("a call that is aborted before the takeover undoes on the next node what it has begun", async () => {
+  const { mesh, other, marks } = await twoNodes("aborted_halfway");
+  const shop = mesh.get("shop", await agentOn(mesh, "shop", process.pid), { timeoutMs: 200_000 });
+  const key = await agentOn(mesh, "account", other.pid);
+  const bought = shop.buy(key, "chargeFor").catch((error) => error);
+  await marks.madeBy("charging", other.pid);
+  other.kill("SIGKILL");
+  await once(other, "exit");
+  await shop.abort();
+  expect(await bought).toMatchObject({ name: "AbortError" });
+  expect(await mesh.get("list", key).items()).toEqual(["held", "released"]);
+  expect(await mesh.get("account", key).charged()).toBe(0);
 }, 240_000);
 
 for (const caller of ["app", "action"])

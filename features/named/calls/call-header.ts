@@ -48,6 +48,8 @@ export interface HeaderFields extends CallOrigin {
   readonly isJoin?: boolean;
   /** The agent has stored a run for an earlier copy of this call. If that run is gone, the call must not begin again. */
   readonly mustJoin?: boolean;
+  /** The caller has aborted this keyed call, and sends this copy only to learn what has become of the earlier ones. */
+  readonly isAborted?: boolean;
   /** The call tells the run named in `run` that one of its child runs has ended. */
   readonly isChildNotice?: boolean;
   /** The key of an operation for services. */

@@ -4,6 +4,7 @@
  */
 
 import { createHash } from "node:crypto";
+import { abortTurn, RECALLED } from "../../../actors/messaging/aborts.ts";
 import { MeshError } from "../../../base/api/actor/errors.ts";
 import type { Clock } from "../../../base/api/actor/ports.ts";
 import { isRefusal } from "../../../base/api/actor/refusal.ts";
@@ -146,12 +147,13 @@ function rowIdOf(key: CallKey): string {
 
 /**
  * Wraps `action` so that it runs once for each idempotency key: a repeated call returns the stored result. The wrapper
- * rejects with MESH_KEY_REUSED for other arguments, and with MESH_CLIENT_LIMIT if the user's quota is used up.
+ * rejects with MESH_KEY_REUSED for other arguments, with MESH_CLIENT_LIMIT if the user's quota is used up, and with
+ * MESH_CANCELLED for an aborted call that has left no trace.
  */
 export function onceByKey(
   parts: Parts,
   transaction: Transaction,
-  { idempotencyKey, isRunCall, mustJoin, quota }: HeaderFields,
+  { idempotencyKey, isRunCall, mustJoin, isAborted, quota }: HeaderFields,
   action: ActionFunction,
 ): ActionFunction {
   const { thread, codec } = parts;
@@ -183,6 +185,15 @@ export function onceByKey(
     if (mustJoin && transaction.run?.stored === undefined) {
       const text = `the run of ${transaction.action} was deleted when ${ctx.address} was reset or destroyed; its finished steps were not undone`;
       throw new MeshError("MESH_RUN_NOT_FOUND", text);
+    }
+    if (isAborted) {
+      if (transaction.run?.stored === undefined)
+        throw new MeshError(
+          "MESH_CANCELLED",
+          `${transaction.action} of ${ctx.address}: ${RECALLED}`,
+        );
+      // An earlier copy has begun, and may have to undo its own calls.
+      abortTurn(transaction.cell);
     }
     const used = (quota && (await usage.get(dayOf(nowMs) + quota.owner))) ?? 0;
     // The quota applies only to new calls, so that a resumed run is not refused halfway.

@@ -157,6 +157,11 @@ export class RunHistory {
     return this.#recorded.length > 0;
   }
 
+  /** Whether an interruption has yet to reach the code. */
+  get isInterrupting(): boolean {
+    return this.#interruption !== undefined;
+  }
+
   /** Whether an operation is in progress. */
   get isWaiting(): boolean {
     return this.#open.size + this.#settled.length + this.#held.length > 0;
@@ -541,8 +546,8 @@ export class RunHistory {
   }
 
   /**
-   * Before an interruption: starts the held steps that cannot be cancelled, and registers the children that earlier
-   * attempts called, so that those get cancelled.
+   * Before an interruption: starts the held steps that cannot be cancelled, and takes over the calls that earlier
+   * attempts made, so that those get cancelled.
    */
   #startProtected(): void {
     this.#held = this.#held.filter((wait) => {

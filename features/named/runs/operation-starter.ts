@@ -3,6 +3,7 @@ import { isOneWay } from "../stores/store-outages.ts";
 import { isTimer } from "./entry-timers.ts";
 import type { RunHistory } from "./history.ts";
 import type { Wait } from "./operation.ts";
+import { resumesCall } from "./ordinary/earlier-calls.ts";
 import { withoutFetchWatch } from "./replayed-fetches.ts";
 import type { Run, RunParts } from "./run.ts";
 import {
@@ -34,6 +35,11 @@ export class OperationStarter {
   /** The wait for an entry whose operation the action has asked for, but that has not started yet. */
   startingWaitOf(entry: Entry): Wait | undefined {
     return [...this.#flushing, ...this.#starts].find((wait) => wait.entry === entry);
+  }
+
+  /** Whether a call is about to start whose outcome only its agent knows: see {@link resumesCall}. */
+  get isResumingCall(): boolean {
+    return [...this.#flushing, ...this.#starts].some((wait) => resumesCall(this.#run, wait));
   }
 
   /** Starts an operation, and calls {@link RunHistory.settle} when it has ended. */

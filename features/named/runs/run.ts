@@ -429,7 +429,7 @@ export class Run {
   /** Stops the calls of other agents, and returns whether all of them have ended. */
   #stopCalls(): boolean {
     for (const call of this.ordinaryCalls) call.interrupt();
-    return this.children.stopAll() && this.ordinaryCalls.size === 0;
+    return this.children.stopAll() && this.ordinaryCalls.size === 0 && !this.starter.isResumingCall;
   }
 
   /** From now on, the action can be cancelled: by an interrupting call, or by its caller's abort. */

@@ -11,11 +11,18 @@ import {
   type Call,
   resultOf,
 } from "../../../../base/api/named/call.ts";
-import { callOf, fieldsOf, headerOf, withoutHeader } from "../../calls/call-header.ts";
+import {
+  callOf,
+  fieldsOf,
+  type HeaderFields,
+  headerOf,
+  withoutHeader,
+} from "../../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../../calls/calls.ts";
 import { fetchedAnswer, largeReplyOf } from "../../calls/large-results.ts";
 import { errorOfRepeat } from "../../calls/uncertain-call.ts";
 import type { Wait } from "../operation.ts";
+import { mayHaveSent, resumesCall } from "../ordinary/earlier-calls.ts";
 import { OpenCall } from "../ordinary/open-call.ts";
 import type { Run, RunParts } from "../run.ts";
 import type { Entry } from "../stored/records.ts";
@@ -39,11 +46,13 @@ export async function ordinaryCall(
   const { cell } = transaction;
   const entry = wait.entry as Entry;
   const wasSent = custodyLog?.hasSent(entry) === true;
-  const isRepeat =
-    wasSent || (run.storage.writesRows && run.stored?.entries.includes(entry) === true);
+  const isRepeat = mayHaveSent(run, entry);
   if (!isRepeat) signal?.throwIfAborted();
   const open = new OpenCall(Number(isRepeat));
   const stop = (): void => open.stop();
+  if (signal?.aborted) stop();
+  const isCancelling = run.history.isInterrupting && !wait.operation.isUncancellable;
+  if (isCancelling && resumesCall(run, wait)) open.interrupt();
   const isKeyed = !wasSent && run.storage.writesRows;
   const kept: KeptAskOptions = {
     onOpen: isKeyed ? undefined : (id) => custodyLog?.noteAsk(entry, id),
@@ -56,7 +65,7 @@ export async function ordinaryCall(
   ordinaryCalls.add(open);
   try {
     let reply: unknown;
-    if (isKeyed) reply = keyedCall(parts, run, wait, target, call, kept);
+    if (isKeyed) reply = keyedCall(parts, run, wait, open, target, call, kept);
     else {
       const answer = await (wasSent
         ? custodyLog.answerTo(entry, cell, timeoutMs)
@@ -92,20 +101,47 @@ function failIfLost(run: Run, { name, isUnchanged }: Entry, error: unknown): nev
   throw run.refuse("MESH_CALL_UNCERTAIN", problem);
 }
 
+/**
+ * Sends copies of the call until one has an outcome. A copy that is sent after the call was stopped never begins the
+ * action. It only fetches the outcome of the earlier ones.
+ */
 function keyedCall(
   parts: RunParts,
   run: Run,
   wait: Wait,
+  open: OpenCall,
   target: number,
   call: Call,
-  options: AskOptions,
+  options: KeptAskOptions,
 ): Promise<unknown> {
   const keyed = withKey(run, wait.entry as Entry, call);
-  const ask = async (): Promise<unknown> => {
-    const answer = await parts.largeArguments.ask(run.transaction.cell, target, keyed, options);
+  const send = async (copy: Call, settings: KeptAskOptions): Promise<unknown> => {
+    const answer = await parts.largeArguments.ask(run.transaction.cell, target, copy, settings);
     return replyIn(parts, wait, target, call, answer);
   };
+  const fetchOutcome = (): Promise<unknown> =>
+    send(withFields(keyed, { isAborted: true }), {
+      ...options,
+      onSent: () => open.onSent(undefined),
+    });
+  const ask = async (): Promise<unknown> => {
+    if (open.isStopped) return fetchOutcome();
+    try {
+      return await send(keyed, options);
+    } catch (error) {
+      const isRecalledRepeat =
+        open.isStopped && open.isRepeated && error instanceof UndeliverableError;
+      if (isRecalledRepeat) return fetchOutcome();
+      throw error;
+    }
+  };
   return outlastTrouble(run, wait, ask, true);
+}
+
+function withFields(call: Call, fields: HeaderFields): Call {
+  const plain = withoutHeader(call);
+  const header = { ...fieldsOf(headerOf(call)), ...fields };
+  return callOf(agentOf(plain), header, actionOf(plain) as string, argumentsOf(plain));
 }
 
 /** The call with the key that each attempt gives it. Throws MESH_CALL_UNCERTAIN if an earlier copy had none. */
@@ -119,8 +155,7 @@ function withKey(run: Run, entry: Entry, call: Call): Call {
     throw new MeshError("MESH_CALL_UNCERTAIN", text);
   }
   const idempotencyKey = run.children.keyOf(entry);
-  const keyed = { ...header, idempotencyKey, isRunCall: true, isOrdinaryCall: !run.isRun };
-  return callOf(agent, keyed, action, argumentsOf(plain));
+  return withFields(call, { idempotencyKey, isRunCall: true, isOrdinaryCall: !run.isRun });
 }
 
 /** The reply in the answer to `call`, of which the wait's entry notes whether it has changed nothing. Throws its error. */

@@ -16,9 +16,10 @@ export class OpenCall {
     return this.#copies > 1;
   }
 
-  /** Only the first copy is recalled. Dropping a later one would hide that the first has had its effect. */
-  onSent(recall: () => void): void {
-    this.#recall = this.#copies++ === 0 ? recall : undefined;
+  /** Notes a copy of the call. One without `recall` is left to arrive. */
+  onSent(recall: (() => void) | undefined): void {
+    this.#copies++;
+    this.#recall = recall;
     if (this.isStopped) this.#recall?.();
   }
 

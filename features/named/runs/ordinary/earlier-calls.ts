@@ -1,0 +1,18 @@
+/** What an action that runs again knows of the calls of its earlier attempts. */
+import type { Wait } from "../operation.ts";
+import type { Run } from "../run.ts";
+import type { Entry } from "../stored/records.ts";
+
+/** Whether an earlier attempt may have sent the call of `entry`. */
+export function mayHaveSent({ storage, stored }: Run, entry: Entry): boolean {
+  if (storage.custodyLog?.hasSent(entry) === true) return true;
+  return storage.writesRows && stored?.entries.includes(entry) === true;
+}
+
+/**
+ * Whether `wait` is such a call of an ordinary action. A cancellation has to wait for its outcome, or the action would
+ * not undo a call that has had its effect.
+ */
+export function resumesCall(run: Run, { entry }: Wait): boolean {
+  return !run.isRun && entry?.type === "call" && mayHaveSent(run, entry);
+}
