@@ -1,4 +1,4 @@
-// Random transfers by ordinary actions, with refusals and refunds, while workers or the process crash.
+// Random transfers by ordinary actions, with refusals and refunds, while workers or the process crash, and while they are cancelled.
 // `LEDGER_SEEDS=1000 npx vitest run ordinary-ledger` tries more.
 import { expect, test } from "vitest";
 import { seededRandom } from "../../base/platform/clock.ts";
@@ -55,7 +55,21 @@ function bank(random) {
       moved: { read: (ctx) => ctx.state.moved },
     },
   });
-  return { account, clerk, desk };
+  const payer = defineKind({
+    actions: {
+      async pay(ctx, id, from, to) {
+        await ctx.get(account, from).book(id, -10, false);
+        try {
+          await ctx.get(account, to).book(id, 10, true);
+        } catch (error) {
+          await ctx.get(account, from).book(id, 10, false);
+          throw error;
+        }
+      },
+      cancel: { interrupts: true, run() {} },
+    },
+  });
+  return { account, clerk, desk, payer };
 }
 
 const CALLERS = {
@@ -114,5 +128,47 @@ test.each(SEEDS.flatMap((seed) => Object.keys(CALLERS).map((caller) => [caller, 
       }
     }
     expect([await mesh.named.runs.list(), await mesh.deadLetters.list()]).toEqual([[], []]);
+  },
+);
+
+test.each(SEEDS.flatMap((seed) => Object.keys(CALLERS).map((caller) => [caller, seed])))(
+  "a payment of a %s that is cancelled as it runs again is booked whole or not at all (seed %i)",
+  async (caller, seed) => {
+    const generator = seededRandom(seed);
+    const random = () => generator.next();
+    const workers = 1 + (seed % 3);
+    await using mesh = await testMesh({ kinds: bank(random), seed, workers, log: "silent" });
+    const pick = () => ACCOUNTS[Math.floor(random() * ACCOUNTS.length)];
+    const ids = Array.from({ length: 2 * TRANSFERS }, (_, i) => `p${i}`);
+    const outcomes = ids.map((id) => {
+      const args = [id, pick(), pick()];
+      const ticket = { session: id, number: 1, settled: 0 };
+      const paid =
+        caller === "client"
+          ? mesh.named.port.call("payer", id, "pay", args, {}, { ticket })
+          : mesh.get("payer", id).pay(...args);
+      return paid.then(
+        () => "paid",
+        (error) => error.code,
+      );
+    });
+    for (let round = 0; round < 4; round++) {
+      await mesh.advance(random() * 60);
+      const crashed = mesh.crashWorker(`payer:${ids[round]}`);
+      for (const id of ids) if (random() < 0.3) void mesh.get("payer", id).cancel();
+      await crashed;
+    }
+    await mesh.advance(60_000);
+
+    const lines = (
+      await Promise.all(ACCOUNTS.map((key) => mesh.get("account", key).lines()))
+    ).flat();
+    const ends = await Promise.all(outcomes);
+    expect(new Set([...ends, "paid", "BUSY"])).toEqual(new Set(["paid", "BUSY", "MESH_CANCELLED"]));
+    for (const [i, id] of ids.entries()) {
+      const booked = lines.filter(([each]) => each === id).map(([, cents]) => cents);
+      const isUntouched = ends[i] === "MESH_CANCELLED" && booked.length === 0;
+      expect(booked.sort(), `${id}: ${ends[i]}`).toEqual(isUntouched ? [] : [-10, 10]);
+    }
   },
 );
