@@ -60,7 +60,7 @@ function bank(random) {
       async pay(ctx, id, from, to) {
         await ctx.get(account, from).book(id, -10, false);
         try {
-          await ctx.get(account, to).book(id, 10, true);
+          await (to === null ? ctx.delegate(account) : ctx.get(account, to)).book(id, 10, true);
         } catch (error) {
           await ctx.get(account, from).book(id, 10, false);
           throw error;
@@ -137,11 +137,23 @@ test.each(SEEDS.flatMap((seed) => Object.keys(CALLERS).map((caller) => [caller, 
     const generator = seededRandom(seed);
     const random = () => generator.next();
     const workers = 1 + (seed % 3);
-    await using mesh = await testMesh({ kinds: bank(random), seed, workers, log: "silent" });
+    await using mesh = await testMesh({
+      kinds: bank(random),
+      seed,
+      workers,
+      log: "silent",
+      realWaitMs: 0,
+    });
     const pick = () => ACCOUNTS[Math.floor(random() * ACCOUNTS.length)];
+    // A task goes only to an agent that exists.
+    for (const key of ACCOUNTS) {
+      const opened = mesh.get("account", key).book("opening", 0, false);
+      await mesh.advance(100);
+      await opened;
+    }
     const ids = Array.from({ length: 2 * TRANSFERS }, (_, i) => `p${i}`);
     const outcomes = ids.map((id) => {
-      const args = [id, pick(), pick()];
+      const args = [id, pick(), random() < 0.5 ? null : pick()];
       const ticket = { session: id, number: 1, settled: 0 };
       const paid =
         caller === "client"

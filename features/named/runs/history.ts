@@ -32,7 +32,7 @@ const BURST = 256;
 /** What a history needs of its `Run`, which documents the members. */
 export interface HistoryRun extends ReplayedRun {
   readonly history: RunHistory;
-  readonly starter: { start(wait: Wait): void };
+  readonly starter: { start(wait: Wait): void; resumesCall(wait: Wait): boolean };
   readonly outcomes: {
     outcomeOf(entry: Entry): unknown;
     record(wait: Wait, isError: boolean, value: unknown): void;
@@ -554,7 +554,7 @@ export class RunHistory {
       const { isUncancellable, adopt } = wait.operation;
       if (!isUncancellable && adopt === undefined) return true;
       if (wait.entry === undefined) this.#pair(wait);
-      if (isUncancellable) this.#start(wait);
+      if (isUncancellable || this.#run.starter.resumesCall(wait)) this.#start(wait);
       else if (wait.entry?.attempts) {
         this.#open.add(wait);
         adopt?.(wait);
@@ -575,6 +575,7 @@ export class RunHistory {
     this.#startProtected();
     if ([...this.#open].some(({ operation }) => operation.isUncancellable)) return;
     if (!supervision.mayInterrupt()) return;
+    if ([...this.#open].some(({ needsOutcome }) => needsOutcome)) return;
     const working = [...this.#open].filter(({ stopWork }) => stopWork !== undefined);
     if (working.length > 0) {
       // What a step changes at once, in a `catch` or `finally`, has to be stored with its outcome.

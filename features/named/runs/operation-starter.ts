@@ -37,6 +37,11 @@ export class OperationStarter {
     return [...this.#flushing, ...this.#starts].find((wait) => wait.entry === entry);
   }
 
+  /** See {@link resumesCall}. */
+  resumesCall(wait: Wait): boolean {
+    return resumesCall(this.#run, wait);
+  }
+
   /** Whether a call is about to start whose outcome only its agent knows: see {@link resumesCall}. */
   get isResumingCall(): boolean {
     return [...this.#flushing, ...this.#starts].some((wait) => resumesCall(this.#run, wait));

@@ -51,6 +51,8 @@ export class Wait extends Deferred<unknown> {
   isWriting = false;
   /** The call's answer only named a large result, which can be fetched once. */
   isFetched = false;
+  /** Whether an interruption has to wait for the outcome, because the operation may have had its effect. */
+  needsOutcome = false;
   /**
    * Set while the operation only waits for this time, ms since the epoch. A replay would wait until then too, so the
    * run may be suspended.

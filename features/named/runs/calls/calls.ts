@@ -10,7 +10,6 @@ import { askService } from "../../calls/request-keys.ts";
 import { linked } from "../../linked-signal.ts";
 import { downServiceTimeout } from "../../service-timeouts.ts";
 import type { Operation, Wait } from "../operation.ts";
-import { resumesCall } from "../ordinary/earlier-calls.ts";
 import type { Run, RunParts } from "../run.ts";
 import { digestOf, type Entry } from "../stored/records.ts";
 import { ChildCall, type ChildOptions } from "./child-call.ts";
@@ -166,8 +165,7 @@ export function calling(
     prepare,
     adopt(wait) {
       prepare(wait.entry as Entry);
-      if (resumesCall(run, wait)) run.starter.start(wait);
-      else run.children.add(wait);
+      run.children.add(wait);
     },
     start: (wait) =>
       wait.entry?.child ? new ChildCall(run, wait, childOptions()).reply() : startPlain(wait),

@@ -63,6 +63,7 @@ export async function ordinaryCall(
   signal?.addEventListener("abort", stop, { once: true });
   transaction.waits.open++;
   ordinaryCalls.add(open);
+  wait.needsOutcome = true;
   try {
     let reply: unknown;
     if (isKeyed) reply = keyedCall(parts, run, wait, open, target, call, kept);
@@ -85,6 +86,7 @@ export async function ordinaryCall(
     entry.isUnchanged ||= error instanceof UndeliverableError;
     if (!entry.isUnchanged) throw error;
     if (!open.isInterrupted) throw signal?.reason;
+    wait.needsOutcome = false;
     return new Promise(() => {});
   } finally {
     signal?.removeEventListener("abort", stop);

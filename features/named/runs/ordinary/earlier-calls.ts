@@ -10,9 +10,10 @@ export function mayHaveSent({ storage, stored }: Run, entry: Entry): boolean {
 }
 
 /**
- * Whether `wait` is such a call of an ordinary action. A cancellation has to wait for its outcome, or the action would
+ * Whether `wait` is such a call or task of an ordinary action. A cancellation has to wait for its outcome, or the action would
  * not undo a call that has had its effect.
  */
 export function resumesCall(run: Run, { entry }: Wait): boolean {
-  return !run.isRun && entry?.type === "call" && mayHaveSent(run, entry);
+  if (run.isRun || entry === undefined) return false;
+  return (entry.type === "call" || entry.assignedTo !== undefined) && mayHaveSent(run, entry);
 }
