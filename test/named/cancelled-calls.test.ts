@@ -1,12 +1,13 @@
 // An ordinary action that awaits calls is cancelled like a run, and learns whether each call had an effect.
 import { describe, expect, test } from "vitest";
-import { defineKind, refuse } from "../../dist/index.js";
+import { defineKind, refuse, signal } from "../../dist/index.js";
 import { account, start } from "../support/runs.ts";
 
 let finishWaiting = () => {};
 
 const hotel = defineKind({
   state: () => ({ booked: 0 }),
+  signals: { approve: signal() },
   actions: {
     book: (ctx) => ctx.sleep(2000).then(() => ++ctx.state.booked),
     undo: (ctx) =>
@@ -21,6 +22,13 @@ const hotel = defineKind({
     },
     giveUp: (ctx) =>
       new Promise((resolve) => ctx.signal.addEventListener("abort", () => resolve(0))),
+    confirm: (ctx) =>
+      ctx
+        .receive("approve")
+        .finally(() => ++ctx.state.booked)
+        .catch(() => {}),
+    close: { interrupts: true, run() {} },
+    look: { read: (ctx) => ctx.state.booked },
     full: () => refuse("FULL"),
     rest: (ctx) => ctx.sleep(5000),
     booked: (ctx) => ctx.state.booked,
@@ -114,5 +122,43 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
     const book = (ctx) => ctx.get(hotel, "h", { signal: own.signal })[action]();
     const stop = () => own.abort({ code: "gave up" });
     expect(await stopped(book, stop, { isHotelBusy })).toEqual(expected);
+  });
+});
+
+describe("a client's ordinary action that runs again on a replaced worker", () => {
+  test.each(["approve", "close"])("does not send the aborted call %s after all", async (action) => {
+    const work = async (ctx) => {
+      const aborted = ctx.get(hotel, "h", { signal: AbortSignal.abort() });
+      const outcome = await aborted[action]().catch((error) => error.name);
+      await ctx.sleep(900);
+      return outcome;
+    };
+    const { mesh, job } = await start(work, { kinds: { hotel }, workers: 3 });
+    await mesh.get("hotel", "h", { oneWay: true }).confirm();
+    await mesh.advance(100);
+    void CALLERS["by a client"](mesh);
+    await mesh.advance(500);
+    await mesh.crashWorker("job:a");
+    await mesh.advance(5000);
+    expect([await job.result(), await mesh.get("hotel", "h").look()]).toEqual(["AbortError", 0]);
+  });
+
+  test("is cancelled as it resumes a task that main has sent", async () => {
+    const abort = new AbortController();
+    let attempts = 0;
+    const work = (ctx) => {
+      if (++attempts === 2) queueMicrotask(() => abort.abort());
+      return ctx.delegate(["hotel", "rest"], { to: "hotel:*" }).then(
+        () => "done",
+        (error) => error.code,
+      );
+    };
+    const { mesh, job } = await start(work, { kinds: { hotel }, workers: 3 });
+    await mesh.get("hotel", "h").booked();
+    CALLERS["by a client"](mesh, abort.signal).catch(() => {});
+    await mesh.advance(500);
+    await mesh.crashWorker("job:a");
+    await mesh.advance(20_000);
+    expect([attempts, await job.result()]).toEqual([2, "MESH_CANCELLED"]);
   });
 });

@@ -187,11 +187,7 @@ export function onceByKey(
       throw new MeshError("MESH_RUN_NOT_FOUND", text);
     }
     if (isAborted) {
-      if (transaction.run?.stored === undefined)
-        throw new MeshError(
-          "MESH_CANCELLED",
-          `${transaction.action} of ${ctx.address}: ${RECALLED}`,
-        );
+      if (transaction.run?.stored === undefined) throw neverBegun(transaction.action, ctx.address);
       // An earlier copy has begun, and may have to undo its own calls.
       abortTurn(transaction.cell);
     }
@@ -213,6 +209,11 @@ export function onceByKey(
       usage.set(dayOf(nowMs) + quota.owner, used + ROW_BYTES + codec.encode(result, "result"));
     return result;
   };
+}
+
+/** The error for a copy with `isAborted`, if no earlier copy of the call has left a trace. */
+export function neverBegun(action: string, name: string): MeshError {
+  return new MeshError("MESH_CANCELLED", `${action} of ${name}: ${RECALLED}`);
 }
 
 /** The error for an idempotency key that was already used with different arguments. */

@@ -13,7 +13,8 @@ export function mayHaveSent({ storage, stored }: Run, entry: Entry): boolean {
  * Whether `wait` is such a call or task of an ordinary action. A cancellation has to wait for its outcome, or the action would
  * not undo a call that has had its effect.
  */
-export function resumesCall(run: Run, { entry }: Wait): boolean {
-  if (run.isRun || entry === undefined) return false;
+export function resumesCall(run: Run, { entry, operation }: Wait): boolean {
+  // An operation without `adopt` is cancelled without waiting for its outcome.
+  if (run.isRun || entry === undefined || operation.adopt === undefined) return false;
   return (entry.type === "call" || entry.assignedTo !== undefined) && mayHaveSent(run, entry);
 }
