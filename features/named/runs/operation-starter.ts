@@ -3,7 +3,6 @@ import { isOneWay } from "../stores/store-outages.ts";
 import { isTimer } from "./entry-timers.ts";
 import type { RunHistory } from "./history.ts";
 import type { Wait } from "./operation.ts";
-import { resumesCall } from "./ordinary/earlier-calls.ts";
 import { withoutFetchWatch } from "./replayed-fetches.ts";
 import type { Run, RunParts } from "./run.ts";
 import {
@@ -37,14 +36,26 @@ export class OperationStarter {
     return [...this.#flushing, ...this.#starts].find((wait) => wait.entry === entry);
   }
 
-  /** See {@link resumesCall}. */
-  resumesCall(wait: Wait): boolean {
-    return resumesCall(this.#run, wait);
+  /** Whether an earlier attempt may have sent the call of `entry`. */
+  mayHaveSent(entry: Entry): boolean {
+    const { storage, stored } = this.#run;
+    if (storage.custodyLog?.hasSent(entry) === true) return true;
+    return storage.writesRows && stored?.entries.includes(entry) === true;
+  }
+
+  /**
+   * Whether the wait is for such a call or task of an ordinary action. A cancellation has to wait for its outcome, or
+   * the action would not undo a call that has had its effect.
+   */
+  resumesCall({ entry, operation }: Wait): boolean {
+    // An operation without `adopt` is cancelled without waiting for its outcome.
+    if (this.#run.isRun || entry === undefined || operation.adopt === undefined) return false;
+    return (entry.type === "call" || entry.assignedTo !== undefined) && this.mayHaveSent(entry);
   }
 
   /** Whether a call is about to start whose outcome only its agent knows: see {@link resumesCall}. */
   get isResumingCall(): boolean {
-    return [...this.#flushing, ...this.#starts].some((wait) => resumesCall(this.#run, wait));
+    return [...this.#flushing, ...this.#starts].some((wait) => this.resumesCall(wait));
   }
 
   /** Starts an operation, and calls {@link RunHistory.settle} when it has ended. */

@@ -22,7 +22,6 @@ import { CALL_TIMEOUT_MS } from "../../calls/calls.ts";
 import { fetchedAnswer, largeReplyOf } from "../../calls/large-results.ts";
 import { errorOfRepeat } from "../../calls/uncertain-call.ts";
 import type { Wait } from "../operation.ts";
-import { mayHaveSent, resumesCall } from "../ordinary/earlier-calls.ts";
 import { OpenCall } from "../ordinary/open-call.ts";
 import type { Run, RunParts } from "../run.ts";
 import type { Entry } from "../stored/records.ts";
@@ -46,13 +45,13 @@ export async function ordinaryCall(
   const { cell } = transaction;
   const entry = wait.entry as Entry;
   const wasSent = custodyLog?.hasSent(entry) === true;
-  const isRepeat = mayHaveSent(run, entry);
+  const isRepeat = run.starter.mayHaveSent(entry);
   if (!isRepeat) signal?.throwIfAborted();
   const open = new OpenCall(Number(isRepeat));
   const stop = (): void => open.stop();
   if (signal?.aborted) stop();
   const isCancelling = run.history.isInterrupting && !wait.operation.isUncancellable;
-  if (isCancelling && resumesCall(run, wait)) open.interrupt();
+  if (isCancelling && run.starter.resumesCall(wait)) open.interrupt();
   const isKeyed = !wasSent && run.storage.writesRows;
   const kept: KeptAskOptions = {
     onOpen: isKeyed ? undefined : (id) => custodyLog?.noteAsk(entry, id),
