@@ -106,6 +106,28 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
       expect(await stopped(book, STOPS[way])).toEqual(["booked", 100, 1]);
     });
 
+    test.each(["no fault", "crashWorker", "crash"])(
+      "refunds once in its first step: %s",
+      async (fault) => {
+        const work = async (ctx) => {
+          await ctx.get(account, "b").debit(30);
+          const refund = () => ctx.sleep(500).then(() => ctx.get(account, "b").debit(-30));
+          await ctx.sleep(2000).catch(() => ctx.step("refund", refund, { cancellable: false }));
+          return "ended";
+        };
+        const { mesh, job, balance } = await start(work);
+        const abort = new AbortController();
+        CALLERS[caller](mesh, abort.signal).catch(() => {});
+        await mesh.advance(500);
+        STOPS[way](mesh, abort);
+        await mesh.advance(250);
+        if (fault === "crash") await mesh.crash();
+        if (fault === "crashWorker") await mesh.crashWorker("job:a");
+        await mesh.advance(10_000);
+        expect([await job.result(), await balance()]).toEqual(["ended", 100]);
+      },
+    );
+
     test("gets the result of a call that has finished anyway", async () => {
       const insist = (ctx) => ctx.get(hotel, "h").insist();
       expect(await stopped(insist, STOPS[way])).toEqual(["booked", 70, 1]);

@@ -97,7 +97,8 @@ export function step(
 ): Promise<unknown> {
   try {
     checkStep(name, work, options);
-    if (!run.isRun && run.transaction.isAborted) ctx.signal.throwIfAborted();
+    // An action with a history may have calls to undo, so its steps still run after a cancellation.
+    if (!run.isKept && run.transaction.isAborted) ctx.signal.throwIfAborted();
   } catch (error) {
     const refused = Promise.reject(error);
     refused.catch(() => {});
