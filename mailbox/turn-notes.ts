@@ -49,6 +49,11 @@ export function keepNote(
   return slot;
 }
 
+/** Replaces the bytes of the note in `slot` with as many others. */
+export function rewriteNote(custody: Custody, slot: number, bytes: Uint8Array): void {
+  custody.bytes.set(bytes, Frame.dataByte(slot + SLOT_FRAME));
+}
+
 /** A copy of the note in `slot`. */
 export function noteIn({ words, doubles, bytes }: Custody, slot: number): TurnNote {
   const at = slot + SLOT_FRAME;

@@ -1,4 +1,4 @@
-import { MeshError } from "../../base/api/actor/errors.ts";
+import { MeshError, UndeliverableError } from "../../base/api/actor/errors.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
@@ -10,6 +10,7 @@ import type { CellTable } from "../cell/cell-table.ts";
 import type { Hooks } from "../hooks.ts";
 import { DeadLetterCode } from "../sending/dead-letter-code.ts";
 import type { Outbox } from "../sending/outbox.ts";
+import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { AbortRequest } from "../thread/control-requests.ts";
 import type { DeadLetterRouter } from "./dead-letter-router.ts";
@@ -23,7 +24,7 @@ const MAX_EXPECTED = 65_536;
 export class AskWithdrawal extends Error {}
 
 /** The reason for aborting an ask whose sender still waits for its answer. */
-export class AskRecall {
+class AskRecall {
   /** Called instead of an answer if the ask has not left its thread. */
   readonly onUnsent: () => void;
 
@@ -51,7 +52,7 @@ export class Aborts {
   readonly #parts: AbortsParts;
   /**
    * Aborted asks that were not found, each with the manner of its abort. They are in transit or in the overflow,
-   * or were answered meanwhile.
+   * are kept for a turn, or were answered meanwhile.
    */
   #expected = new Map<string, Manner>();
   /** The same for the previous period. */
@@ -84,6 +85,22 @@ export class Aborts {
       else outbox.posts.control(target, 0, request, asker);
       thread.nudge();
     });
+  }
+
+  /**
+   * Aborts an ask whose sender still waits for its answer. If the ask has not left this thread, no answer follows, and
+   * `reject` gets an UndeliverableError.
+   */
+  recall(
+    asker: number,
+    target: number,
+    sequence: number,
+    createdMs: number,
+    reject: (error: Error) => void,
+  ): void {
+    const onUnsent = (): void =>
+      reject(new UndeliverableError(addressIn(this.#parts.thread.view, target), RECALLED));
+    this.send(asker, target, sequence, createdMs, new AskRecall(onUnsent));
   }
 
   /** The agent's side. Only the ask's own sender can abort it. */
@@ -125,10 +142,9 @@ export class Aborts {
     }
     const stash = cell?.extras?.stash ?? [];
     const stashed = stash.findIndex(isIt);
-    const isDropped = (each: number): boolean => isIt(each) && !named?.hasActed(agent, each);
+    const isDropped = (each: number): boolean => isIt(each) && !named?.keepsAborted(agent, each);
     const slot = stashed >= 0 ? stash.splice(stashed, 1)[0] : mailboxes.remove(agent, isDropped);
     if (slot === EMPTY) return false;
-    named?.onAborted(agent, slot);
     this.#end(slot, manner);
     return true;
   }
@@ -142,15 +158,24 @@ export class Aborts {
 
   /** Ends a message that has just arrived, or left the overflow, if it is an ask whose abort came first. Returns whether it did. */
   drop(slot: number): boolean {
-    const name = this.#nameOf(slot);
-    if (name === undefined) return false;
-    const key = askKeyOf(...name);
-    const manner = this.#expected.get(key) ?? this.#older.get(key);
+    const { thread, hooks } = this.#parts;
+    const manner = this.#mannerOf(slot);
     if (manner === undefined) return false;
-    this.#expected.delete(key);
-    this.#older.delete(key);
+    if (hooks.named?.keepsAborted(thread.view.custody.targetOf(slot), slot)) return false;
     this.#end(slot, manner);
     return true;
+  }
+
+  /** Whether the message is an ask that was aborted, and that its agent has kept for a turn. */
+  isAborted(slot: number): boolean {
+    return this.isExpecting && this.#mannerOf(slot) !== undefined;
+  }
+
+  #mannerOf(slot: number): Manner | undefined {
+    const name = this.#nameOf(slot);
+    if (name === undefined) return undefined;
+    const key = askKeyOf(...name);
+    return this.#expected.get(key) ?? this.#older.get(key);
   }
 
   #forgetLater(): void {

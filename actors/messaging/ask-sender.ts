@@ -1,5 +1,4 @@
 import type { AskOptions } from "../../base/api/actor/context.ts";
-import { UndeliverableError } from "../../base/api/actor/errors.ts";
 import type { Answer } from "../../base/api/actor/result.ts";
 import { NO_EDGE, type Wait } from "../../base/coordination/deadlocks/wait-edges.ts";
 import { STARTING } from "../../base/coordination/registry/agent-state.ts";
@@ -8,9 +7,8 @@ import { isAtMessage } from "../cell/current-message.ts";
 import { DEFAULT_PRIORITY } from "../sending/fast-sender.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import { checkAskOptions, deadlineAfter } from "../sending/send-options.ts";
-import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import { type Aborts, AskRecall, RECALLED } from "./aborts.ts";
+import type { Aborts } from "./aborts.ts";
 import { confirmCycle, cycleError } from "./ask-cycles.ts";
 import { type CapabilityGuard, isEnclosing } from "./capability-guard.ts";
 import type { PendingAsks } from "./pending-asks.ts";
@@ -39,9 +37,9 @@ export interface KeptAskOptions extends AskOptions {
   readonly onOpen?: ((id: number) => void) | undefined;
   /**
    * Called after the send. `recall` aborts the ask at its agent, but leaves it open: it then ends with its turn's
-   * answer, or with UndeliverableError if no turn had begun.
+   * answer, or with UndeliverableError if no turn had begun. The other two identify the ask for `Aborts.recall`.
    */
-  readonly onSent?: (recall: () => void) => void;
+  readonly onSent?: (recall: () => void, sequence: number, createdMs: number) => void;
 }
 
 /** The collaborators of {@link AskSender}. */
@@ -133,6 +131,8 @@ export class AskSender {
       if (signal !== undefined) this.#abortWith(signal, id, asker, target, sequence, nowMs);
       (options as KeptAskOptions | undefined)?.onSent?.(
         this.#recallOf(id, asker, target, sequence, nowMs),
+        sequence,
+        nowMs,
       );
       if (cycle !== undefined) this.#refuseCycle(id, { asker, target, edge }, sequence, nowMs);
       if (expiresMs !== deadlineMs) this.#expireAt(expiresMs, id, target, sequence);
@@ -164,12 +164,10 @@ export class AskSender {
     sequence: number,
     createdMs: number,
   ): () => void {
-    const onUnsent = (): void =>
-      void this.#asks.reject(
-        id,
-        new UndeliverableError(addressIn(this.#thread.view, target), RECALLED),
+    return () =>
+      this.#aborts.recall(asker, target, sequence, createdMs, (error) =>
+        this.#asks.reject(id, error),
       );
-    return () => this.#aborts.send(asker, target, sequence, createdMs, new AskRecall(onUnsent));
   }
 
   #refuseCycle(id: number, wait: Wait, sequence: number, createdMs: number): void {

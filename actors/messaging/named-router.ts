@@ -13,7 +13,7 @@ export interface NamedRouter {
    * `withCopies` also removes the copies of that call which earlier attempts of the same run have sent.
    */
   takeWaiting(target: number, matches: (entry: number) => boolean, withCopies: boolean): number[];
-  /** Whether a waiting message has acted before its turn, so that no timeout or abort may drop it. */
+  /** Whether a waiting message has acted before its turn, so that no timeout may drop it. */
   hasActed(row: number, slot: number): boolean;
   /** Whether the row's run is idle, and every call in its mailbox is a repeat that waits for that run's result. */
   hasOnlyRepeats(row: number): boolean;
@@ -25,8 +25,11 @@ export interface NamedRouter {
   onBusy(row: number, slot: number): void;
   /** Called when the ask of a row's open turn has been withdrawn. The turn continues, and its sender will ask again. */
   onSpared(row: number): void;
-  /** Called before a waiting ask is dropped because its caller has aborted it. */
-  onAborted(row: number, slot: number): void;
+  /**
+   * Called when the caller of a waiting ask has aborted it. Returns true if the ask must get its turn anyway, because it may
+   * already have had an effect.
+   */
+  keepsAborted(row: number, slot: number): boolean;
   /** Called after the turn of any row has kept the thread for as long as `ms`. */
   onBlocked(row: number, ms: number): void;
   /** Called at each heartbeat: follows a step of the wall clock. */

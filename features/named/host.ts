@@ -168,9 +168,9 @@ export class NamedHost implements NamedRouter {
     if (activation !== undefined) openRunOf(activation)?.storage.amend({ wasSuspended: true });
   }
 
-  onAborted(row: number, slot: number): void {
+  keepsAborted(row: number, slot: number): boolean {
     const activation = this.#directory.at(row);
-    if (activation !== undefined) this.#parts.earlyCalls.onAborted(slot, activation);
+    return activation !== undefined && this.#parts.abortedAsks.keeps(activation, slot);
   }
 
   onBlocked(row: number, ms: number): void {

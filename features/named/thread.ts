@@ -2,6 +2,7 @@ import type { CellTable } from "../../actors/cell/cell-table.ts";
 import type { Checkpoints } from "../../actors/cell/checkpoints.ts";
 import type { ConflictSink, Cycle, Hooks, SupervisorHooks } from "../../actors/hooks.ts";
 import type { ActorLifecycle } from "../../actors/lifecycle/actor-lifecycle.ts";
+import type { Aborts } from "../../actors/messaging/aborts.ts";
 import type { DeadLetterRouter } from "../../actors/messaging/dead-letter-router.ts";
 import type { Inbox } from "../../actors/messaging/inbox.ts";
 import type { PayloadReader } from "../../actors/messaging/payload-reader.ts";
@@ -27,6 +28,7 @@ export interface ThreadParts {
   readonly thread: ThreadContext;
   readonly hooks: Pick<Hooks, "bind" | "conflicts" | "cycle" | "supervisor">;
   readonly cells: CellTable;
+  readonly aborts: Aborts;
   readonly inbox: Inbox;
   readonly spans: Spans;
   readonly payloadReader: PayloadReader;

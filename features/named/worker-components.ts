@@ -34,6 +34,7 @@ import type { RemoteKindSettings } from "./remote/protocol.ts";
 import { CustodyLogs } from "./runs/ordinary/custody-logs.ts";
 import type { Run } from "./runs/run.ts";
 import { StoredErrors } from "./runs/stored/stored-errors.ts";
+import { AbortedAsks } from "./runs/waiting/aborted-asks.ts";
 import { BlockedCalls } from "./runs/waiting/blocked-calls.ts";
 import { EarlyCalls } from "./runs/waiting/early-calls.ts";
 import { Interrupts } from "./runs/waiting/interrupts.ts";
@@ -278,6 +279,7 @@ export function buildComponents(
     watches,
     lists,
     earlyCalls,
+    abortedAsks: new AbortedAsks(thread, interrupts),
     blockedCalls,
     signals,
     renameGuard,

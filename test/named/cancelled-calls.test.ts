@@ -27,6 +27,11 @@ const hotel = defineKind({
         .receive("approve")
         .finally(() => ++ctx.state.booked)
         .catch(() => {}),
+    async reserve(ctx) {
+      await ctx.step("check", () => {});
+      await ctx.sleep(100_000);
+      ctx.state.booked++;
+    },
     close: { interrupts: true, run() {} },
     look: { read: (ctx) => ctx.state.booked },
     full: () => refuse("FULL"),
@@ -184,3 +189,38 @@ describe("a client's ordinary action that runs again on a replaced worker", () =
     expect([attempts, await job.result()]).toEqual([2, "MESH_CANCELLED"]);
   });
 });
+
+describe.each(Object.keys(CALLERS))(
+  "a cancellation stops the open call of an action called %s",
+  (caller) => {
+    const CALLS = {
+      queued: (ctx) => ctx.get(hotel, "h").book(),
+      running: (ctx) => ctx.get(hotel, "h").book(),
+      "that is a run": (ctx) => ctx.get(hotel, "h", { timeoutMs: Infinity }).reserve(),
+    };
+    const cases = Object.keys(CALLS).flatMap((call) =>
+      ["job:a", "hotel:h"].flatMap((agent) =>
+        ["during", "after"].map((when) => [call, when, agent]),
+      ),
+    );
+
+    test.each(cases)("%s, %s the replacement of the worker of %s", async (call, when, agent) => {
+      const { mesh, job, balance } = await start(trip(CALLS[call]), {
+        kinds: { hotel },
+        workers: 3,
+      });
+      if (call === "queued") await mesh.get("hotel", "h", { oneWay: true }).rest();
+      const abort = new AbortController();
+      CALLERS[caller](mesh, abort.signal).catch(() => {});
+      await mesh.advance(500);
+      const crashed = mesh.crashWorker(agent);
+      if (when === "after") await crashed.then(() => mesh.advance(250));
+      abort.abort();
+      await crashed;
+      await mesh.advance(6000);
+      expect([await job.result(), await balance()]).toEqual(["MESH_CANCELLED", 100]);
+      await mesh.advance(200_000);
+      expect(await mesh.get("hotel", "h").look()).toBe(0);
+    });
+  },
+);

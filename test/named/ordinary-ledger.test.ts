@@ -55,12 +55,46 @@ function bank(random) {
       moved: { read: (ctx) => ctx.state.moved },
     },
   });
+  return { account, clerk, desk };
+}
+
+/** Payments whose credit takes one of several ways. Each books lines that add up to 0, or none. */
+function payments(random) {
+  const { account } = bank(random);
+  const broker = defineKind({
+    state: () => ({ lines: [] }),
+    actions: {
+      async withStep(ctx, id, delayMs) {
+        await ctx.step("check", () => {});
+        await ctx.sleep(delayMs);
+        ctx.state.lines.push([id, 10]);
+      },
+      async withFee(ctx, id, to) {
+        await ctx.get(account, to).book(id, -1, false);
+        try {
+          await ctx.sleep(40);
+          await ctx.get(account, to).book(id, 11, true);
+        } catch (error) {
+          await ctx.get(account, to).book(id, 1, false);
+          throw error;
+        }
+      },
+      lines: { read: (ctx) => ctx.state.lines },
+    },
+  });
+  const credits = {
+    call: (ctx, id, to) => ctx.get(account, to).book(id, 10, true),
+    task: (ctx, id) => ctx.delegate(account).book(id, 10, true),
+    run: (ctx, id, to) => ctx.get(broker, to).withStep(id, 30),
+    longRun: (ctx, id) => ctx.get(broker, id).withStep(id, 20_000),
+    nested: (ctx, id, to) => ctx.get(broker, id.at(-1)).withFee(id, to),
+  };
   const payer = defineKind({
     actions: {
-      async pay(ctx, id, from, to) {
+      async pay(ctx, id, way, from, to) {
         await ctx.get(account, from).book(id, -10, false);
         try {
-          await (to === null ? ctx.delegate(account) : ctx.get(account, to)).book(id, 10, true);
+          await credits[way](ctx, id, to);
         } catch (error) {
           await ctx.get(account, from).book(id, 10, false);
           throw error;
@@ -69,7 +103,7 @@ function bank(random) {
       cancel: { interrupts: true, run() {} },
     },
   });
-  return { account, clerk, desk, payer };
+  return { kinds: { account, broker, payer }, ways: Object.keys(credits) };
 }
 
 const CALLERS = {
@@ -136,51 +170,73 @@ test.each(SEEDS.flatMap((seed) => Object.keys(CALLERS).map((caller) => [caller, 
   async (caller, seed) => {
     const generator = seededRandom(seed);
     const random = () => generator.next();
+    const pick = (items) => items[Math.floor(random() * items.length)];
+    const { kinds, ways } = payments(random);
     const workers = 1 + (seed % 3);
-    await using mesh = await testMesh({
-      kinds: bank(random),
-      seed,
-      workers,
-      log: "silent",
-      realWaitMs: 0,
-    });
-    const pick = () => ACCOUNTS[Math.floor(random() * ACCOUNTS.length)];
+    await using mesh = await testMesh({ kinds, seed, workers, log: "silent", realWaitMs: 0 });
     // A task goes only to an agent that exists.
     for (const key of ACCOUNTS) {
       const opened = mesh.get("account", key).book("opening", 0, false);
       await mesh.advance(100);
       await opened;
     }
-    const ids = Array.from({ length: 2 * TRANSFERS }, (_, i) => `p${i}`);
-    const outcomes = ids.map((id) => {
-      const args = [id, pick(), random() < 0.5 ? null : pick()];
+    const all = Array.from({ length: 2 * TRANSFERS }, (_, i) => ({
+      id: `p${i}`,
+      args: [`p${i}`, pick(ways), pick(ACCOUNTS), pick(ACCOUNTS)],
+      abort: new AbortController(),
+    }));
+    const send = (payment) => {
+      const { id, args, abort } = payment;
+      const options = { signal: abort.signal, timeoutMs: 100_000 };
       const ticket = { session: id, number: 1, settled: 0 };
       const paid =
         caller === "client"
-          ? mesh.named.port.call("payer", id, "pay", args, {}, { ticket })
-          : mesh.get("payer", id).pay(...args);
-      return paid.then(
+          ? mesh.named.port.call("payer", id, "pay", args, options, { ticket })
+          : mesh.get("payer", id, options).pay(...args);
+      payment.end = paid.then(
         () => "paid",
-        (error) => error.code,
+        (error) => (abort.signal.aborted ? "aborted" : error.code),
       );
-    });
-    for (let round = 0; round < 4; round++) {
+    };
+    all.forEach(send);
+    // An aborted call is not resent, so a crash of the process would leave it half done.
+    const mayCrash = CALLERS[caller].mayCrash && seed % 2 === 0;
+    for (let round = 0; round < 6; round++) {
       await mesh.advance(random() * 60);
-      const crashed = mesh.crashWorker(`payer:${ids[round]}`);
-      for (const id of ids) if (random() < 0.3) void mesh.get("payer", id).cancel();
+      if (mayCrash && random() < 0.3) {
+        await mesh.crash();
+        all.forEach(send);
+      }
+      const crashed = mesh.crashWorker(`${pick(["payer", "broker"])}:${pick(all).id}`);
+      if (random() < 0.5) await crashed;
+      for (const { id, abort } of all.filter(() => random() < 0.2)) {
+        if (!mayCrash && random() < 0.5) abort.abort();
+        else
+          mesh
+            .get("payer", id)
+            .cancel()
+            .catch(() => {});
+      }
       await crashed;
     }
-    await mesh.advance(60_000);
+    await mesh.advance(90_000);
 
-    const lines = (
-      await Promise.all(ACCOUNTS.map((key) => mesh.get("account", key).lines()))
-    ).flat();
-    const ends = await Promise.all(outcomes);
-    expect(new Set([...ends, "paid", "BUSY"])).toEqual(new Set(["paid", "BUSY", "MESH_CANCELLED"]));
-    for (const [i, id] of ids.entries()) {
-      const booked = lines.filter(([each]) => each === id).map(([, cents]) => cents);
-      const isUntouched = ends[i] === "MESH_CANCELLED" && booked.length === 0;
-      expect(booked.sort(), `${id}: ${ends[i]}`).toEqual(isUntouched ? [] : [-10, 10]);
+    const brokers = [...ACCOUNTS, ...all.map(({ id }) => id)];
+    const lines = await Promise.all([
+      ...ACCOUNTS.map((key) => mesh.get("account", key).lines()),
+      ...brokers.map((key) => mesh.get("broker", key).lines()),
+    ]);
+    for (const { id, args, end } of all) {
+      const outcome = await end;
+      const booked = lines.flat().flatMap(([each, cents]) => (each === id ? [cents] : []));
+      const what = `${args}: ${outcome}, ${booked}`;
+      expect(["paid", "aborted", "BUSY", "MESH_CANCELLED"], what).toContain(outcome);
+      expect(
+        booked.reduce((sum, cents) => sum + cents, 0),
+        what,
+      ).toBe(0);
+      expect(booked.filter((cents) => cents === -10).length, what).toBeLessThanOrEqual(1);
+      if (outcome === "paid") expect(booked, what).toContain(-10);
     }
   },
 );

@@ -48,7 +48,7 @@ export interface HeaderFields extends CallOrigin {
   readonly isJoin?: boolean;
   /** The agent has stored a run for an earlier copy of this call. If that run is gone, the call must not begin again. */
   readonly mustJoin?: boolean;
-  /** The caller has aborted this keyed call, and sends this copy only to learn what has become of the earlier ones. */
+  /** The caller has aborted this keyed call, and sends this copy only so that an earlier one's action can undo its calls. */
   readonly isAborted?: boolean;
   /** The call tells the run named in `run` that one of its child runs has ended. */
   readonly isChildNotice?: boolean;

@@ -4,7 +4,6 @@
  */
 
 import { createHash } from "node:crypto";
-import { abortTurn, RECALLED } from "../../../actors/messaging/aborts.ts";
 import { MeshError } from "../../../base/api/actor/errors.ts";
 import type { Clock } from "../../../base/api/actor/ports.ts";
 import { isRefusal } from "../../../base/api/actor/refusal.ts";
@@ -147,13 +146,12 @@ function rowIdOf(key: CallKey): string {
 
 /**
  * Wraps `action` so that it runs once for each idempotency key: a repeated call returns the stored result. The wrapper
- * rejects with MESH_KEY_REUSED for other arguments, with MESH_CLIENT_LIMIT if the user's quota is used up, and with
- * MESH_CANCELLED for an aborted call that has left no trace.
+ * rejects with MESH_KEY_REUSED for other arguments, and with MESH_CLIENT_LIMIT if the user's quota is used up.
  */
 export function onceByKey(
   parts: Parts,
   transaction: Transaction,
-  { idempotencyKey, isRunCall, mustJoin, isAborted, quota }: HeaderFields,
+  { idempotencyKey, isRunCall, mustJoin, quota }: HeaderFields,
   action: ActionFunction,
 ): ActionFunction {
   const { thread, codec } = parts;
@@ -186,11 +184,6 @@ export function onceByKey(
       const text = `the run of ${transaction.action} was deleted when ${ctx.address} was reset or destroyed; its finished steps were not undone`;
       throw new MeshError("MESH_RUN_NOT_FOUND", text);
     }
-    if (isAborted) {
-      if (transaction.run?.stored === undefined) throw neverBegun(transaction.action, ctx.address);
-      // An earlier copy has begun, and may have to undo its own calls.
-      abortTurn(transaction.cell);
-    }
     const used = (quota && (await usage.get(dayOf(nowMs) + quota.owner))) ?? 0;
     // The quota applies only to new calls, so that a resumed run is not refused halfway.
     if (quota !== undefined && used >= quota.maxBytes && transaction.run === undefined) {
@@ -209,11 +202,6 @@ export function onceByKey(
       usage.set(dayOf(nowMs) + quota.owner, used + ROW_BYTES + codec.encode(result, "result"));
     return result;
   };
-}
-
-/** The error for a copy with `isAborted`, if no earlier copy of the call has left a trace. */
-export function neverBegun(action: string, name: string): MeshError {
-  return new MeshError("MESH_CANCELLED", `${action} of ${name}: ${RECALLED}`);
 }
 
 /** The error for an idempotency key that was already used with different arguments. */

@@ -8,6 +8,8 @@
  *
  * Before it answers `none`, the child's agent takes the copies of the call out of its mailbox, and answers them with
  * `none` too, so the child cannot begin afterwards.
+ *
+ * An ordinary action also sends CANCEL, about a keyed call of which it cannot recall every copy: see `calls/ordinary-call.ts`.
  */
 import { actionOf, argumentsOf, type Call } from "../../../base/api/named/call.ts";
 import {
@@ -28,7 +30,8 @@ export const REQUEST_PRIORITY = 2;
 /** A reply that reports the child's status instead of its result or error. */
 export type ChildStatus =
   // `reason` says what the agent's run waits for, if that has kept the child from beginning.
-  | { readonly child: "none"; readonly reason?: string }
+  // `hasEffects`: the call was an ordinary action that has made calls, which it can undo only in the turn of another copy.
+  | { readonly child: "none"; readonly reason?: string; readonly hasEffects?: true }
   | { readonly child: "running"; readonly isStored?: true }
   | { readonly child: "waiting"; readonly isStored: true; readonly untilMs: number };
 

@@ -37,7 +37,9 @@ import { CommittedContext, runRead } from "../reads/read-context.ts";
 import type { DeviceHost } from "../remote/device-host.ts";
 import type { Run } from "../runs/run.ts";
 import { checkingFetches } from "../runs/run-mistakes.ts";
+import { hasUnloadedRuns } from "../runs/stored/kept-runs.ts";
 import { RESUME } from "../runs/stored/records.ts";
+import type { AbortedAsks } from "../runs/waiting/aborted-asks.ts";
 import { afterRun, dueOf, hasOutdatedDelays, NO_SCHEDULE } from "../schedules/schedule-table.ts";
 import type { Wakeups } from "../schedules/wakeups.ts";
 import { isDamageError } from "../stores/damage.ts";
@@ -51,7 +53,7 @@ import type { WriteBehind } from "../write-behind.ts";
 import { ActionOutcomes, type OutcomeParts } from "./action-outcomes.ts";
 import { ActionContext } from "./context.ts";
 import { OperationTurns } from "./operation-turns.ts";
-import { hasUnloadedRuns, loadRuns, NO_RUN, RunTurns } from "./run-turns.ts";
+import { loadRuns, NO_RUN, RunTurns } from "./run-turns.ts";
 import { type FindReset, stateResets } from "./state-resets.ts";
 import type { TurnResult, TurnSteps } from "./turn-result.ts";
 import { type AwaitUpgrade, upgradeWaits } from "./upgrade-waits.ts";
@@ -61,6 +63,7 @@ const LOGGED_LOADS = 10;
 
 /** The dependencies of {@link ActionRunner}. */
 export interface RunnerParts extends OutcomeParts {
+  readonly abortedAsks: AbortedAsks;
   readonly loader: Loader;
   readonly loads: LoadQueue;
   readonly loadHooks: LoadHooks;
@@ -523,6 +526,7 @@ export class ActionRunner implements TurnSteps {
         return this.rejectUnknown(transaction, actionOf(call), message, error);
       }
       if (transaction.run !== undefined) action = checkingFetches(transaction.run as Run, action);
+      action = this.#parts.abortedAsks.guard(transaction, action);
       if (kind.reads?.has(actionOf(call) as string)) action = this.#readOnly(transaction, action);
       else if (typeof transaction.header === "object")
         action = this.#once(transaction, transaction.header, action);

@@ -14,9 +14,9 @@ import { DESTROYED, UNLOADED } from "../calls/protocol.ts";
 import { type SharedCall, sharedCall } from "../calls/shared-call.ts";
 import type { KindEntry } from "../catalog.ts";
 import { onceByKey } from "../idempotency/keyed-calls.ts";
+import { hasUnloadedRuns } from "../runs/stored/kept-runs.ts";
 import { Transaction } from "../transaction.ts";
 import { ActionContext, type ContextParts } from "./context.ts";
-import { hasUnloadedRuns } from "./run-turns.ts";
 import type { TurnResult, TurnSteps } from "./turn-result.ts";
 
 /** Maximum size of a record whose state is decoded ahead of T without a turn of its agent, bytes. */

@@ -43,12 +43,6 @@ import type { TurnResult, TurnSteps } from "./turn-result.ts";
 /** What {@link RunTurns.take} returns for a call that takes an ordinary turn. */
 export const NO_RUN: unique symbol = Symbol("no run");
 
-/** Whether a loaded agent has runs that are not in memory yet. */
-export function hasUnloadedRuns(activation: Activation): boolean {
-  if (activation.runs !== undefined || activation.record === undefined) return false;
-  return activation.hasSchedule && activation.schedule.hasRuns === true;
-}
-
 /** Reads the records of a loaded agent's runs. Rejects with MESH_STORE. */
 export async function loadRuns(parts: RunParts, activation: Activation): Promise<void> {
   const runs = new KeptRuns();

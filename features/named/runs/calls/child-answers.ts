@@ -4,7 +4,7 @@ import { storedResultOf } from "../../idempotency/keyed-calls.ts";
 import type { WorkerParts } from "../../worker-parts.ts";
 import { type ChildRequest, type ChildStatus, NO_CHILD } from "../child-protocol.ts";
 import { originOf } from "../stored/kept-runs.ts";
-import { isOfRun, type RunCall, type RunRecord } from "../stored/records.ts";
+import { isEffect, isOfRun, type RunCall, type RunRecord } from "../stored/records.ts";
 import { RunRows } from "../stored/run-rows.ts";
 
 /** The origin (see `originOf`) of the child call that a request is about. */
@@ -51,8 +51,15 @@ export async function endedChildReply(
     const isResult = stored !== undefined && !(cancels && stored.wasCancelled);
     return isResult ? { result: stored.result } : NO_CHILD;
   }
+  const rows = new RunRows(parts, { activation });
+  if (cancels && record.status === "ordinary") {
+    const { entries } = await rows.load(record);
+    return entries.some(({ type }) => isEffect(type))
+      ? { ...NO_CHILD, hasEffects: true }
+      : NO_CHILD;
+  }
   if (cancels && record.isCancelled) return NO_CHILD;
-  const call = await new RunRows(parts, { activation }).callOf(record);
+  const call = await rows.callOf(record);
   if (record.status === "finished") return { result: call?.result };
   return storedErrorOf(call) ?? NO_CHILD;
 }

@@ -21,6 +21,7 @@ import {
 import { CALL_TIMEOUT_MS } from "../../calls/calls.ts";
 import { fetchedAnswer, largeReplyOf } from "../../calls/large-results.ts";
 import { errorOfRepeat } from "../../calls/uncertain-call.ts";
+import { REQUEST_PRIORITY, requestMessage, statusOf } from "../child-protocol.ts";
 import type { Wait } from "../operation.ts";
 import { OpenCall } from "../ordinary/open-call.ts";
 import type { Run, RunParts } from "../run.ts";
@@ -55,7 +56,10 @@ export async function ordinaryCall(
   const isKeyed = !wasSent && run.storage.writesRows;
   const kept: KeptAskOptions = {
     onOpen: isKeyed ? undefined : (id) => custodyLog?.noteAsk(entry, id),
-    onSent: (recall) => open.onSent(recall),
+    onSent(recall, sequence, createdMs) {
+      if (!isKeyed) custodyLog?.noteSent(entry, sequence, createdMs);
+      open.onSent(recall);
+    },
     timeoutMs,
     priority,
   };
@@ -68,7 +72,7 @@ export async function ordinaryCall(
     if (isKeyed) reply = keyedCall(parts, run, wait, open, target, call, kept);
     else {
       const answer = await (wasSent
-        ? custodyLog.answerTo(entry, cell, timeoutMs)
+        ? custodyLog.answerTo(entry, cell, target, timeoutMs, (recall) => open.onResumed(recall))
         : parts.largeArguments.ask(cell, target, call, kept));
       reply = replyIn(parts, wait, target, call, answer);
       if (reply instanceof Promise) reply = reply.catch((error) => failIfLost(run, entry, error));
@@ -102,10 +106,7 @@ function failIfLost(run: Run, { name, isUnchanged }: Entry, error: unknown): nev
   throw run.refuse("MESH_CALL_UNCERTAIN", problem);
 }
 
-/**
- * Sends copies of the call until one has an outcome. A copy that is sent after the call was stopped never begins the
- * action. It only fetches the outcome of the earlier ones.
- */
+/** Sends copies of the call until one has an outcome. Once the call is stopped, it asks the agent for that instead. */
 function keyedCall(
   parts: RunParts,
   run: Run,
@@ -116,23 +117,34 @@ function keyedCall(
   options: KeptAskOptions,
 ): Promise<unknown> {
   const keyed = withKey(run, wait.entry as Entry, call);
-  const send = async (copy: Call, settings: KeptAskOptions): Promise<unknown> => {
-    const answer = await parts.largeArguments.ask(run.transaction.cell, target, copy, settings);
+  const send = async (message: Call, settings: KeptAskOptions): Promise<unknown> => {
+    const answer = await parts.largeArguments.ask(run.transaction.cell, target, message, settings);
     return replyIn(parts, wait, target, call, answer);
   };
-  const fetchOutcome = (): Promise<unknown> =>
-    send(withFields(keyed, { isAborted: true }), {
-      ...options,
-      onSent: () => open.onSent(undefined),
-    });
+  // The request of an earlier attempt may still wait at the agent, and withdraws the copies that it finds.
+  const sendCopy = async (copy: Call, settings: KeptAskOptions): Promise<unknown> => {
+    const reply = await send(copy, settings);
+    return statusOf(reply) === undefined ? reply : ask();
+  };
+  const cancel = async (): Promise<unknown> => {
+    const action = actionOf(withoutHeader(call)) as string;
+    const key = fieldsOf(headerOf(keyed)).idempotencyKey as string;
+    const request = requestMessage(agentOf(call), run.id, { cancels: true, action, key });
+    const unrecalled = { ...options, onSent: () => open.onSent(undefined) };
+    const reply = await send(request, { ...unrecalled, priority: REQUEST_PRIORITY });
+    const status = statusOf(reply);
+    if (status === undefined) return reply;
+    if ("hasEffects" in status) return sendCopy(withFields(keyed, { isAborted: true }), unrecalled);
+    return { wasCancelled: true };
+  };
   const ask = async (): Promise<unknown> => {
-    if (open.isStopped) return fetchOutcome();
+    if (open.isStopped) return cancel();
     try {
-      return await send(keyed, options);
+      return await sendCopy(keyed, options);
     } catch (error) {
       const isRecalledRepeat =
         open.isStopped && open.isRepeated && error instanceof UndeliverableError;
-      if (isRecalledRepeat) return fetchOutcome();
+      if (isRecalledRepeat) return cancel();
       throw error;
     }
   };

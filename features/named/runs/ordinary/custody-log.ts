@@ -14,6 +14,7 @@ import {
   keepNote,
   type NotedMessage,
   noteIn,
+  rewriteNote,
   type TurnNote,
 } from "../../../../mailbox/turn-notes.ts";
 import { committedSoon } from "../../thread.ts";
@@ -25,7 +26,10 @@ import type { SentAsk, SentAsks } from "./sent-asks.ts";
 const CUSTODY_SHARE = 5 / 8;
 /** A larger note would not fit a slot, and is kept in parts, bytes. */
 const MAX_NOTE_BYTES = 255 * 1024;
-const NOTHING = new Uint8Array(0);
+/** Room in the note of an ask for its sequence number and creation time, which {@link CustodyLog.noteSent} fills in. */
+const UNSENT = new Uint8Array(16);
+const sentAs = new Float64Array(2);
+const sentAsBytes = new Uint8Array(sentAs.buffer);
 
 /**
  * What a note has: changed entries; the id of the ask of the entry at `subject`; the answer of the agent `subject`; the
@@ -77,7 +81,7 @@ export class CustodyLog {
     const { topic, subject, id, bytes } = noteIn(this.#parts.thread.view.custody, slot);
     this.#slots.push(slot);
     this.#bytes += CUSTODY_MIN_SLOT_BYTES + bytes.length;
-    if (topic === Topic.ASK) this.#addAsk(subject, id);
+    if (topic === Topic.ASK) this.#addAsk(subject, id, slot);
     else if (topic % HAS_PARTS === Topic.ANSWER) (this.#allAsks.get(id) as Ask).answerSlot = slot;
   }
 
@@ -111,8 +115,17 @@ export class CustodyLog {
 
   /** Notes the id of the ask that is about to be sent for an entry. */
   noteAsk({ position }: Entry, id: number): void {
-    const slot = this.#note({ topic: Topic.ASK, subject: position, id, bytes: NOTHING }, true);
-    if (slot !== FULL) this.#addAsk(position, id);
+    const slot = this.#note({ topic: Topic.ASK, subject: position, id, bytes: UNSENT }, true);
+    if (slot !== FULL) this.#addAsk(position, id, slot);
+  }
+
+  /** Notes what identifies that ask at its agent, so that a successor can recall it. Call it in the same cycle. */
+  noteSent({ position }: Entry, sequence: number, createdMs: number): void {
+    const ask = this.#asks[position];
+    if (ask === undefined) return;
+    sentAs[0] = sequence;
+    sentAs[1] = createdMs;
+    rewriteNote(this.#parts.thread.view.custody, ask.slot, sentAsBytes);
   }
 
   noteAnswer(ask: Ask, { agent, trinary, flag, value }: SentAnswer, isLocal: boolean): void {
@@ -127,10 +140,19 @@ export class CustodyLog {
     return this.#asks[position] !== undefined;
   }
 
-  /** Waits for the answer to the ask that an earlier attempt {@link hasSent}. Settles as `ctx.ask` does. */
-  async answerTo({ position }: Entry, { self }: AgentCell, timeoutMs: number): Promise<Answer> {
+  /**
+   * Waits for the answer to the ask that an earlier attempt {@link hasSent} to `target`. Settles as `ctx.ask` does. If the
+   * answer has not come yet, `onOpen` gets a function that recalls the ask.
+   */
+  async answerTo(
+    { position }: Entry,
+    { self }: AgentCell,
+    target: number,
+    timeoutMs: number,
+    onOpen: (recall: () => void) => void,
+  ): Promise<Answer> {
     const { thread, codec } = this.#parts;
-    const { replyRouter, context } = thread;
+    const { replyRouter, context, aborts, view } = thread;
     const ask = this.#asks[position];
     const { promise, resolve, reject } = new Deferred<Answer>();
     const deadlineMs = deadlineAfter(context.nowMs, timeoutMs);
@@ -144,6 +166,10 @@ export class CustodyLog {
         () => replyRouter.deliver(id, agent, trinary, flag, value),
         (error) => replyRouter.asks.reject(id, error),
       );
+    } else {
+      const [sequence, createdMs] = new Float64Array(noteIn(view.custody, ask.slot).bytes.buffer);
+      const refuse = (error: Error): void => void replyRouter.asks.reject(id, error);
+      onOpen(() => aborts.recall(self, target, sequence, createdMs, refuse));
     }
     return promise;
   }
@@ -154,8 +180,8 @@ export class CustodyLog {
     for (const ask of this.#asks) if (ask !== undefined) this.#allAsks.delete(ask);
   }
 
-  #addAsk(position: number, id: number): void {
-    const ask = { log: this, id, waitingId: id, answerSlot: 0 };
+  #addAsk(position: number, id: number, slot: number): void {
+    const ask = { log: this, id, slot, waitingId: id, answerSlot: 0 };
     this.#asks[position] = ask;
     this.#allAsks.add(ask);
   }

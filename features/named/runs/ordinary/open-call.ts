@@ -19,6 +19,11 @@ export class OpenCall {
   /** Notes a copy of the call. One without `recall` is left to arrive. */
   onSent(recall: (() => void) | undefined): void {
     this.#copies++;
+    this.onResumed(recall);
+  }
+
+  /** Notes how to recall the copy that the action now waits for. */
+  onResumed(recall: (() => void) | undefined): void {
     this.#recall = recall;
     if (this.isStopped) this.#recall?.();
   }

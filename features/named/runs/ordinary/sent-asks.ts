@@ -7,6 +7,8 @@ const PLACES = 4096;
 export interface SentAsk<Log> {
   readonly log: Log;
   readonly id: number;
+  /** The slot of the ask's note. */
+  readonly slot: number;
   /** The id under which the action's latest attempt waits for the answer. */
   waitingId: number;
   /** The slot of the answer's note; 0 until it has come. */

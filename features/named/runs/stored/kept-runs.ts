@@ -1,6 +1,7 @@
 import type { Clock } from "../../../../base/api/actor/ports.ts";
 import { wallNowMs } from "../../../../base/platform/clock.ts";
 import { retentionDateMs } from "../../../../base/platform/dates.ts";
+import type { Activation } from "../../activation.ts";
 import { type CallHeader, fieldsOf } from "../../calls/call-header.ts";
 import type { ScheduleTable } from "../../schedules/schedule-table.ts";
 import type { RunRecord } from "./records.ts";
@@ -30,6 +31,12 @@ export function originOfCall(
   action: unknown,
 ): string {
   return originOf(action, keyOf(transaction.header), () => transaction.originId);
+}
+
+/** Whether a loaded agent has runs that are not in memory yet. */
+export function hasUnloadedRuns(activation: Activation): boolean {
+  if (activation.runs !== undefined || activation.record === undefined) return false;
+  return activation.hasSchedule && activation.schedule.hasRuns === true;
 }
 
 /** An in-memory copy of a loaded agent's table of runs, as last committed. */

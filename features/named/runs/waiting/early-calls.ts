@@ -42,7 +42,7 @@ const SCAN_BATCH = 4096;
 interface Mailbox {
   /**
    * `early` has the calls that may act before their turn and have not done so yet. `children` has the calls that
-   * another agent's run awaits. Both are keyed by rank, the number that identifies a message in arrival order.
+   * another agent's action awaits with a key. Both are keyed by rank, the number that identifies a message in arrival order.
    */
   readonly early: Map<number, WaitingCall>;
   readonly children: Map<number, WaitingCall>;
@@ -158,20 +158,6 @@ export class EarlyCalls {
     blockedCalls.watch(run);
     // The signals may have kept the run from being suspended.
     run.continueSoon();
-  }
-
-  /**
-   * Called when the caller has aborted the call in `slot`. If that call is a resend of the open run's own call, as a
-   * client sends after a restart, the run is cancelled. A parent run is excepted, because it cancels its child with a
-   * request.
-   */
-  onAborted(slot: number, activation: Activation): void {
-    const run = openRunOf(activation);
-    if (run === undefined) return;
-    const call = readCall(this.#parts.thread, slot);
-    if (call === undefined || fieldsOf(headerOf(call.message)).parentRun !== undefined) return;
-    if (call.origin === originOfCall(run.transaction, run.transaction.action))
-      run.cancellation.cancel();
   }
 
   /**
@@ -398,6 +384,6 @@ function isSignal({ kind }: Activation, message: Call): boolean {
 }
 
 function isChildCall(message: Call): boolean {
-  const { run, parentRun } = fieldsOf(headerOf(message));
-  return parentRun !== undefined && run === undefined;
+  const { run, parentRun, isRunCall } = fieldsOf(headerOf(message));
+  return (parentRun !== undefined || isRunCall === true) && run === undefined;
 }

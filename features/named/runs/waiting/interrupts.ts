@@ -27,7 +27,7 @@ import type { Activation } from "../../activation.ts";
 import { storedArgumentsOf } from "../../arguments/worker-arguments.ts";
 import { type CallHeader, fieldsOf, headerOf, withoutHeader } from "../../calls/call-header.ts";
 import { errorReply } from "../../calls/calls.ts";
-import { argumentsDigest, neverBegun, storedResultOf } from "../../idempotency/keyed-calls.ts";
+import { argumentsDigest, storedResultOf } from "../../idempotency/keyed-calls.ts";
 import { hasTicket } from "../../idempotency/ticketed-calls.ts";
 import { originIdOf, type ScheduleEntry } from "../../schedules/schedule-table.ts";
 import { fromStore } from "../../stores/store-outages.ts";
@@ -46,7 +46,7 @@ const MAX_PAUSE_MS = 2000;
 
 /**
  * The result of checking an interrupting call. "hits": it cancels. "repeats": it is a copy of an earlier call, so it
- * cancels nothing and waits for its turn. An object: `allow` or the input schema has refused it, or its caller has aborted it.
+ * cancels nothing and waits for its turn. An object: `allow` or the input schema has refused it.
  */
 type Judgement = "hits" | "repeats" | { readonly error: unknown; readonly isForbidden: boolean };
 
@@ -261,8 +261,6 @@ export class Interrupts {
     const { call, header, origin } = candidate;
     if (during !== undefined && origin === originOfCall(during, during.action)) return "repeats";
     if (await this.#hasRun(activation, candidate)) return "repeats";
-    if (fieldsOf(header).isAborted)
-      return { error: neverBegun(actionOf(call) as string, activation.name), isForbidden: false };
     if (during !== undefined && !during.isOver && !admits(this.#parts, activation, header, call))
       return { error: forbiddenCall(call), isForbidden: true };
     try {

@@ -20,7 +20,6 @@ import {
   argumentsDigest,
   findResult,
   keyReused,
-  neverBegun,
   storeResult,
 } from "../../idempotency/keyed-calls.ts";
 import { deadLetterCall, fitsDeadLetter } from "../../schedules/scheduled-letters.ts";
@@ -175,7 +174,7 @@ export class SignalDelivery {
     };
   }
 
-  /** Resolves with undefined if the agent has accepted a copy of the signal. Rejects with MESH_KEY_REUSED, MESH_CANCELLED or MESH_STORE. */
+  /** Resolves with undefined if the agent has accepted a copy of the signal. Rejects with MESH_KEY_REUSED or MESH_STORE. */
   async #unlessRepeat(
     activation: Activation,
     sent: SentSignal,
@@ -184,13 +183,12 @@ export class SignalDelivery {
     const { call, header, origin } = sent;
     const name = actionOf(call) as string;
     const key = keyOf(header) ?? origin;
-    const { idempotencyKey, isRunCall, isAborted } = fieldsOf(header);
+    const { idempotencyKey, isRunCall } = fieldsOf(header);
     const isCompared = idempotencyKey !== undefined && !isRunCall;
     const digest = isCompared ? argumentsDigest(this.#parts.codec, argumentsOf(call)) : "";
     const { first, expired } = await findResult(this.#parts, activation, [name, key]);
     // A run may last longer than a key's row.
     const earlier = first?.digest ?? run?.signals.find(name, key)?.request;
-    if (earlier === undefined && isAborted) throw neverBegun(name, activation.name);
     if (earlier === undefined) return { ...sent, name, key, digest, expired };
     if (earlier !== digest) throw keyReused(name, activation.name);
     return undefined;

@@ -13,6 +13,7 @@ import { FULL } from "../../../../mailbox/ring.ts";
 import { callOf, fieldsOf, headerOf, withoutHeader } from "../../calls/call-header.ts";
 import { sharedCall } from "../../calls/shared-call.ts";
 import type { NamedThread } from "../../thread.ts";
+import { childOriginOf } from "../calls/child-answers.ts";
 import { requestIn } from "../child-protocol.ts";
 import { keyOf, originOf } from "../stored/kept-runs.ts";
 
@@ -90,18 +91,25 @@ export function earlierCopies(
   return entries.slice(0, index).filter((entry) => identityOf(entry) === identity);
 }
 
-/** The entries that are a parent run's request about its child, or another call of a run that has such a request. */
+/** The entries that are a request about a call, that call, or another call of a run that has such a request. */
 export function requestsWithCalls(
   thread: NamedThread,
   entries: readonly MessageEntry[],
 ): MessageEntry[] {
-  const messages = entries.map((entry) => readCall(thread, entry)?.message);
-  const parentOf = (message: Call): string | undefined => fieldsOf(headerOf(message)).parentRun;
-  const parents = new Set(
-    messages.flatMap((each) => (each && requestIn(each) ? parentOf(each) : [])),
-  );
+  const calls = entries.map((entry) => readCall(thread, entry));
+  const parentOf = ({ message }: WaitingCall): string | undefined =>
+    fieldsOf(headerOf(message)).parentRun;
+  const [parents, origins] = [new Set<string | undefined>(), new Set<string>()];
+  for (const call of calls) {
+    const request = call && requestIn(call.message);
+    if (call === undefined || request === undefined) continue;
+    parents.add(parentOf(call));
+    origins.add(childOriginOf(request));
+  }
   // An unreadable entry may be such a call, and must not be left to begin after its cancellation.
-  return entries.filter((_, i) => messages[i] === undefined || parents.has(parentOf(messages[i])));
+  const isWanted = (call: WaitingCall | undefined): boolean =>
+    call === undefined || parents.has(parentOf(call)) || origins.has(call.origin);
+  return entries.filter((_, i) => isWanted(calls[i]));
 }
 
 /** Whether a call is still in an agent's mailbox. */

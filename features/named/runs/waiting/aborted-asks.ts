@@ -1,0 +1,78 @@
+/**
+ * An aborted call that waits in a mailbox is normally dropped. That would hide the effects of an earlier attempt, so a
+ * call that has had one gets its turn, in which the action is cancelled and can undo them.
+ */
+import { abortTurn, RECALLED } from "../../../../actors/messaging/aborts.ts";
+import { MeshError } from "../../../../base/api/actor/errors.ts";
+import { actionOf } from "../../../../base/api/named/call.ts";
+import { FrameFlag, frameFlags } from "../../../../mailbox/frame.ts";
+import { SLOT_AUX } from "../../../../mailbox/layout.ts";
+import type { Activation } from "../../activation.ts";
+import { fieldsOf, headerOf, withoutHeader } from "../../calls/call-header.ts";
+import type { ActionFunction } from "../../catalog.ts";
+import type { NamedThread } from "../../thread.ts";
+import type { Transaction } from "../../transaction.ts";
+import type { Run } from "../run.ts";
+import { hasUnloadedRuns, originOfCall } from "../stored/kept-runs.ts";
+import { type Interrupts, openRunOf } from "./interrupts.ts";
+import { readCall, type WaitingCall } from "./waiting-calls.ts";
+
+/** Decides what becomes of the aborted calls of one worker's agents. */
+export class AbortedAsks {
+  readonly #thread: NamedThread;
+  readonly #interrupts: Interrupts;
+
+  constructor(thread: NamedThread, interrupts: Interrupts) {
+    this.#thread = thread;
+    this.#interrupts = interrupts;
+  }
+
+  /**
+   * Called when the caller has aborted the waiting call in `slot`. Returns whether the call must get its turn. If it is
+   * a copy of the open run's own call, as a client sends after a restart, the run is cancelled.
+   */
+  keeps(activation: Activation, slot: number): boolean {
+    if (this.#hasInterrupted(activation, slot)) return true;
+    const call = readCall(this.#thread, slot);
+    // A parent run cancels its child with a request.
+    if (call === undefined || fieldsOf(headerOf(call.message)).parentRun !== undefined)
+      return false;
+    const run = openRunOf(activation);
+    if (run !== undefined && call.origin === originOfCall(run.transaction, run.transaction.action))
+      run.cancellation.cancel();
+    return this.#mayHaveHistory(activation, slot, call);
+  }
+
+  /**
+   * The action for the transaction's call. If the call is aborted, an action that runs again begins cancelled, and any
+   * other throws MESH_CANCELLED instead of beginning.
+   */
+  guard(transaction: Transaction, action: ActionFunction): ActionFunction {
+    const { activation, cell, header } = transaction;
+    const isAborted =
+      (typeof header === "object" && header.isAborted === true) ||
+      (this.#thread.aborts.isAborted(cell.slot) && !this.#hasInterrupted(activation, cell.slot));
+    if ((transaction.run as Run | undefined)?.stored === undefined)
+      return isAborted ? neverBegin : action;
+    // An abort that came while the history was loading has only aborted the signal.
+    if (isAborted || transaction.isAborted) abortTurn(cell);
+    return action;
+  }
+
+  #hasInterrupted(activation: Activation, slot: number): boolean {
+    return this.#interrupts.hasHit(activation, this.#thread.view.overflow.rankOf(slot));
+  }
+
+  #mayHaveHistory(activation: Activation, slot: number, { message, origin }: WaitingCall): boolean {
+    const { custody } = this.#thread.view;
+    if ((frameFlags(custody.typeOf(slot)) & FrameFlag.REDELIVERED) === 0) return false;
+    if (!activation.kind?.actions.has(actionOf(withoutHeader(message)) as string)) return false;
+    const hasNotes = custody.words[slot + SLOT_AUX] !== 0;
+    const isUnknown = !activation.isLoaded || hasUnloadedRuns(activation);
+    return hasNotes || isUnknown || activation.runs?.byOrigin.has(origin) === true;
+  }
+}
+
+function neverBegin(): never {
+  throw new MeshError("MESH_CANCELLED", `the call has not run: ${RECALLED}`);
+}
