@@ -38,6 +38,7 @@ export const sleeper = defineKind({ state: () => ({ status: "new" }), actions: {
     await new Promise(() => {});
   },
   look: { read: (ctx) => ctx.progress ?? ctx.state.status },
+  lookInTurn: (ctx) => ctx.state.status,
   node: { read: () => process.pid },
 } });
 export const inbox = defineKind({ state: () => ({ notes: [] }), signals: { note: signal() }, idleMs: 1000, actions: {
@@ -306,11 +307,11 @@ test("a repeat that is aborted while it waits for its agent does not run", async
   await expect.poll(() => mesh.get("sleeper", key).node(), PATIENT).toBe(process.pid);
   await expect.poll(look, PATIENT).toBe("asleep");
   await writer.abortOpening();
-  await sleep(500);
+  expect(await opened).toEqual(["aborted"]);
   controller.abort();
   await sleeping;
-  expect(await opened).toEqual(["aborted"]);
-  expect(await look()).toBe("new");
+  // This call runs after all that waited in the mailbox.
+  expect(await mesh.get("sleeper", key).lookInTurn()).toBe("new");
 }, 240_000);
 
 test("a repeat that is aborted while its agent loads gives the result that the lost node has stored", async () => {

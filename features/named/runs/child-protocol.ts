@@ -19,6 +19,7 @@ import {
   headerOf,
   withoutHeader,
 } from "../calls/call-header.ts";
+import { originOf } from "./stored/kept-runs.ts";
 import { CANCEL, keyedRunId, RESUME } from "./stored/records.ts";
 
 /**
@@ -45,6 +46,11 @@ export interface ChildRequest {
   readonly cancels: boolean;
   readonly action: string;
   readonly key: string;
+}
+
+/** The origin (see `originOf`) of the child call that a request is about. */
+export function childOriginOf({ action, key }: ChildRequest): string {
+  return originOf(action, key, () => "");
 }
 
 /** Undefined for a reply that has a result or an error. */

@@ -10,13 +10,8 @@ import { callOf, fieldsOf, type HeaderFields } from "../calls/call-header.ts";
 import { RESET, Verb } from "../calls/protocol.ts";
 import { SUBSCRIBE, UNSUBSCRIBE } from "../events/notices.ts";
 import { argumentsDigest, keyReused } from "../idempotency/keyed-calls.ts";
-import {
-  childOriginOf,
-  needsAttempt,
-  statusOfOpen,
-  storedErrorOf,
-} from "../runs/calls/child-answers.ts";
-import { type ChildRequest, requestOf } from "../runs/child-protocol.ts";
+import { needsAttempt, statusOfOpen, storedErrorOf } from "../runs/calls/child-answers.ts";
+import { type ChildRequest, childOriginOf, requestOf } from "../runs/child-protocol.ts";
 import { updateRuns } from "../runs/endings/run-ending.ts";
 import { deadLetterSignals } from "../runs/endings/signal-ending.ts";
 import { isSpentKey, spentKeyError, spentKeyOf } from "../runs/endings/spent-keys.ts";

@@ -2,15 +2,9 @@
 import type { Activation } from "../../activation.ts";
 import { storedResultOf } from "../../idempotency/keyed-calls.ts";
 import type { WorkerParts } from "../../worker-parts.ts";
-import { type ChildRequest, type ChildStatus, NO_CHILD } from "../child-protocol.ts";
-import { originOf } from "../stored/kept-runs.ts";
+import { type ChildRequest, type ChildStatus, childOriginOf, NO_CHILD } from "../child-protocol.ts";
 import { isEffect, isOfRun, type RunCall, type RunRecord } from "../stored/records.ts";
 import { RunRows } from "../stored/run-rows.ts";
-
-/** The origin (see `originOf`) of the child call that a request is about. */
-export function childOriginOf({ action, key }: ChildRequest): string {
-  return originOf(action, key, () => "");
-}
 
 /**
  * Whether a cancel request must first start an attempt of the child run, so that the child can compensate for its

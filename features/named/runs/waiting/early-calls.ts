@@ -13,13 +13,14 @@ import { RESET } from "../../calls/protocol.ts";
 import { pause, thawed } from "../../thread.ts";
 import type { Transaction } from "../../transaction.ts";
 import type { WorkerParts } from "../../worker-parts.ts";
+import { endedChildReply, needsAttempt, statusOfOpen } from "../calls/child-answers.ts";
 import {
+  type ChildRequest,
   childOriginOf,
-  endedChildReply,
-  needsAttempt,
-  statusOfOpen,
-} from "../calls/child-answers.ts";
-import { type ChildRequest, NO_CHILD, RUNNING, requestIn } from "../child-protocol.ts";
+  NO_CHILD,
+  RUNNING,
+  requestIn,
+} from "../child-protocol.ts";
 import type { Run } from "../run.ts";
 import { originOfCall } from "../stored/kept-runs.ts";
 import { CANCEL } from "../stored/records.ts";

@@ -13,8 +13,7 @@ import { FULL } from "../../../../mailbox/ring.ts";
 import { callOf, fieldsOf, headerOf, withoutHeader } from "../../calls/call-header.ts";
 import { sharedCall } from "../../calls/shared-call.ts";
 import type { NamedThread } from "../../thread.ts";
-import { childOriginOf } from "../calls/child-answers.ts";
-import { requestIn } from "../child-protocol.ts";
+import { childOriginOf, requestIn } from "../child-protocol.ts";
 import { keyOf, originOf } from "../stored/kept-runs.ts";
 
 /** A call that waits for its turn. */
