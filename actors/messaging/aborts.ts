@@ -159,23 +159,27 @@ export class Aborts {
   /** Ends a message that has just arrived, or left the overflow, if it is an ask whose abort came first. Returns whether it did. */
   drop(slot: number): boolean {
     const { thread, hooks } = this.#parts;
-    const manner = this.#mannerOf(slot);
+    const key = this.#keyOf(slot);
+    const manner = this.#expected.get(key) ?? this.#older.get(key);
     if (manner === undefined) return false;
     if (hooks.named?.keepsAborted(thread.view.custody.targetOf(slot), slot)) return false;
+    this.#expected.delete(key);
+    this.#older.delete(key);
     this.#end(slot, manner);
     return true;
   }
 
   /** Whether the message is an ask that was aborted, and that its agent has kept for a turn. */
   isAborted(slot: number): boolean {
-    return this.isExpecting && this.#mannerOf(slot) !== undefined;
+    if (!this.isExpecting) return false;
+    const key = this.#keyOf(slot);
+    return this.#expected.has(key) || this.#older.has(key);
   }
 
-  #mannerOf(slot: number): Manner | undefined {
+  /** Empty unless the message is an ask. */
+  #keyOf(slot: number): string {
     const name = this.#nameOf(slot);
-    if (name === undefined) return undefined;
-    const key = askKeyOf(...name);
-    return this.#expected.get(key) ?? this.#older.get(key);
+    return name === undefined ? "" : askKeyOf(...name);
   }
 
   #forgetLater(): void {

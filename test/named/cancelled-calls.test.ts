@@ -195,6 +195,7 @@ describe.each(Object.keys(CALLERS))(
   (caller) => {
     const CALLS = {
       queued: (ctx) => ctx.get(hotel, "h").book(),
+      "queued, with its own key": (ctx) => ctx.get(hotel, "h", { idempotencyKey: "k" }).book(),
       running: (ctx) => ctx.get(hotel, "h").book(),
       "that is a run": (ctx) => ctx.get(hotel, "h", { timeoutMs: Infinity }).reserve(),
     };
@@ -209,7 +210,7 @@ describe.each(Object.keys(CALLERS))(
         kinds: { hotel },
         workers: 3,
       });
-      if (call === "queued") await mesh.get("hotel", "h", { oneWay: true }).rest();
+      if (call.startsWith("queued")) await mesh.get("hotel", "h", { oneWay: true }).rest();
       const abort = new AbortController();
       CALLERS[caller](mesh, abort.signal).catch(() => {});
       await mesh.advance(500);
@@ -222,5 +223,31 @@ describe.each(Object.keys(CALLERS))(
       await mesh.advance(200_000);
       expect(await mesh.get("hotel", "h").look()).toBe(0);
     });
+  },
+);
+
+test.each([{}, { idempotencyKey: "k" }])(
+  "a call that is aborted while its agent loads never begins: %o",
+  async (options) => {
+    const abort = new AbortController();
+    let hasBegun = false;
+    const guest = defineKind({
+      async onLoad() {
+        abort.abort();
+        await new Promise((resolve) => (finishWaiting = resolve));
+      },
+      actions: { enter: () => (hasBegun = true) },
+    });
+    const enter = (ctx) =>
+      ctx
+        .get(guest, "g", { ...options, signal: abort.signal })
+        .enter()
+        .catch(({ name }) => name);
+    const { mesh, job } = await start(enter, { kinds: { guest } });
+    const outcome = job.work();
+    await mesh.advance(500);
+    finishWaiting();
+    await mesh.advance(500);
+    expect([await outcome, hasBegun]).toEqual(["AbortError", false]);
   },
 );

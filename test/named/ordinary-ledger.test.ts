@@ -84,6 +84,7 @@ function payments(random) {
   });
   const credits = {
     call: (ctx, id, to) => ctx.get(account, to).book(id, 10, true),
+    ownKey: (ctx, id, to) => ctx.get(account, to, { idempotencyKey: id }).book(id, 10, true),
     task: (ctx, id) => ctx.delegate(account).book(id, 10, true),
     run: (ctx, id, to) => ctx.get(broker, to).withStep(id, 30),
     longRun: (ctx, id) => ctx.get(broker, id).withStep(id, 20_000),

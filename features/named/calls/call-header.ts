@@ -48,6 +48,8 @@ export interface HeaderFields extends CallOrigin {
   readonly isJoin?: boolean;
   /** The agent has stored a run for an earlier copy of this call. If that run is gone, the call must not begin again. */
   readonly mustJoin?: boolean;
+  /** The caller may cancel this keyed call with a request, and understands the answer `none`: see `runs/child-protocol.ts`. */
+  readonly isWithdrawable?: boolean;
   /** The caller has aborted this keyed call, and sends this copy only so that an earlier one's action can undo its calls. */
   readonly isAborted?: boolean;
   /** The call tells the run named in `run` that one of its child runs has ended. */

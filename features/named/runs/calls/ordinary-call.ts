@@ -162,13 +162,18 @@ function withKey(run: Run, entry: Entry, call: Call): Call {
   const header = fieldsOf(headerOf(call));
   const plain = withoutHeader(call);
   const [agent, action] = [agentOf(plain), actionOf(plain) as string];
-  if (header.idempotencyKey !== undefined) return call;
+  if (header.idempotencyKey !== undefined) return withFields(call, { isWithdrawable: true });
   if (entry.id === undefined) {
     const text = `${agent} may have run ${action} for an earlier attempt of this run, but has no record of that call; check the state of ${agent} before you repeat the call`;
     throw new MeshError("MESH_CALL_UNCERTAIN", text);
   }
   const idempotencyKey = run.children.keyOf(entry);
-  return withFields(call, { idempotencyKey, isRunCall: true, isOrdinaryCall: !run.isRun });
+  return withFields(call, {
+    idempotencyKey,
+    isRunCall: true,
+    isOrdinaryCall: !run.isRun,
+    isWithdrawable: true,
+  });
 }
 
 /** The reply in the answer to `call`, of which the wait's entry notes whether it has changed nothing. Throws its error. */

@@ -5,7 +5,7 @@
 import { abortTurn, RECALLED } from "../../../../actors/messaging/aborts.ts";
 import { MeshError } from "../../../../base/api/actor/errors.ts";
 import { actionOf } from "../../../../base/api/named/call.ts";
-import { FrameFlag, frameFlags } from "../../../../mailbox/frame.ts";
+import { FrameFlag, FrameKind, frameFlags } from "../../../../mailbox/frame.ts";
 import { SLOT_AUX } from "../../../../mailbox/layout.ts";
 import type { Activation } from "../../activation.ts";
 import { fieldsOf, headerOf, withoutHeader } from "../../calls/call-header.ts";
@@ -13,7 +13,7 @@ import type { ActionFunction } from "../../catalog.ts";
 import type { NamedThread } from "../../thread.ts";
 import type { Transaction } from "../../transaction.ts";
 import type { Run } from "../run.ts";
-import { hasUnloadedRuns, originOfCall } from "../stored/kept-runs.ts";
+import { hasUnloadedRuns, keyOf, originOfCall } from "../stored/kept-runs.ts";
 import { type Interrupts, openRunOf } from "./interrupts.ts";
 import { readCall, type WaitingCall } from "./waiting-calls.ts";
 
@@ -48,15 +48,29 @@ export class AbortedAsks {
    * other throws MESH_CANCELLED instead of beginning.
    */
   guard(transaction: Transaction, action: ActionFunction): ActionFunction {
-    const { activation, cell, header } = transaction;
-    const isAborted =
-      (typeof header === "object" && header.isAborted === true) ||
-      (this.#thread.aborts.isAborted(cell.slot) && !this.#hasInterrupted(activation, cell.slot));
-    if ((transaction.run as Run | undefined)?.stored === undefined)
-      return isAborted ? neverBegin : action;
-    // An abort that came while the history was loading has only aborted the signal.
-    if (isAborted || transaction.isAborted) abortTurn(cell);
+    // A call with a key or ticket first looks up its result, and may be aborted meanwhile.
+    if (keyOf(transaction.header) !== undefined)
+      return (ctx, ...args) => this.#admit(transaction, action)(ctx, ...args);
+    return this.#admit(transaction, action);
+  }
+
+  #admit(transaction: Transaction, action: ActionFunction): ActionFunction {
+    if (!this.#isAborted(transaction)) return action;
+    if ((transaction.run as Run | undefined)?.stored === undefined) return neverBegin;
+    abortTurn(transaction.cell);
     return action;
+  }
+
+  #isAborted(transaction: Transaction): boolean {
+    const { activation, cell, header } = transaction;
+    const { aborts, view } = this.#thread;
+    if (typeof header === "object" && header.isAborted === true) return true;
+    // An abort that came while the agent was loading has only aborted the turn's signal.
+    if (!transaction.isAborted && !aborts.isAborted(cell.slot)) return false;
+    return (
+      view.custody.kindOf(cell.slot) === FrameKind.ASK &&
+      !this.#hasInterrupted(activation, cell.slot)
+    );
   }
 
   #hasInterrupted(activation: Activation, slot: number): boolean {

@@ -385,6 +385,6 @@ function isSignal({ kind }: Activation, message: Call): boolean {
 }
 
 function isChildCall(message: Call): boolean {
-  const { run, parentRun, isRunCall } = fieldsOf(headerOf(message));
-  return (parentRun !== undefined || isRunCall === true) && run === undefined;
+  const { run, parentRun, isWithdrawable } = fieldsOf(headerOf(message));
+  return (parentRun !== undefined || isWithdrawable === true) && run === undefined;
 }
