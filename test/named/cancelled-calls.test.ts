@@ -133,6 +133,18 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
       },
     );
 
+    test.each(["delegate", "all"])("finishes a refund by ctx.%s", async (verb) => {
+      const book = async (ctx) => {
+        await ctx
+          .get(hotel, "h")
+          .full()
+          .catch(() => {});
+        await ctx[verb](hotel).book();
+      };
+      const [, , booked] = await stopped(book, STOPS[way]);
+      expect(booked).toBe(1);
+    });
+
     test("gets the result of a call that has finished anyway", async () => {
       const insist = (ctx) => ctx.get(hotel, "h").insist();
       expect(await stopped(insist, STOPS[way])).toEqual(["booked", 70, 1]);
@@ -251,3 +263,61 @@ test.each([{}, { idempotencyKey: "k" }])(
     expect([await outcome, hasBegun]).toEqual(["AbortError", false]);
   },
 );
+
+describe("an action that is cancelled while the agent that it calls is loading", () => {
+  async function cancelled(options, { key = "g", isKnown = false } = {}) {
+    let isHeld = !isKnown;
+    const guest = defineKind({
+      state: () => ({ visits: 0 }),
+      onLoad: () => isHeld && new Promise((resolve) => (finishWaiting = resolve)),
+      actions: {
+        stay: (ctx) => ctx.sleep(20_000).then(() => ++ctx.state.visits),
+        greet() {},
+        visit: (ctx) => ++ctx.state.visits,
+      },
+    });
+    const stay = (ctx) =>
+      ctx
+        .get(guest, key)
+        .stay()
+        .catch(({ code }) => code);
+    const { mesh, job, get } = await start(stay, { kinds: { guest }, workers: 3 });
+    if (isKnown) {
+      await mesh.get("guest", key).greet();
+      isHeld = true;
+      await mesh.crashWorker(`guest:${key}`);
+    }
+    const outcome = get(options).work();
+    await mesh.advance(300);
+    void job.cancel();
+    await mesh.advance(200);
+    isHeld = false;
+    return { mesh, outcome };
+  }
+
+  test("leaves that agent to be selected after its next call", async () => {
+    const { mesh, outcome } = await cancelled({ idempotencyKey: "k" });
+    finishWaiting();
+    await mesh.advance(3000);
+    expect([await outcome, await mesh.get("guest", "g").visit()]).toEqual(["MESH_CANCELLED", 1]);
+    expect((await mesh.all("guest").visit()).ready).toBe(1);
+  });
+
+  test("leaves an agent that has stored nothing to be selected", async () => {
+    const { mesh, outcome } = await cancelled({ idempotencyKey: "k" }, { isKnown: true });
+    finishWaiting();
+    await mesh.advance(3000);
+    expect([await outcome, (await mesh.all("guest").visit()).ready]).toEqual(["MESH_CANCELLED", 1]);
+  });
+
+  // Some of these agents are on another worker than their caller.
+  test.each(["g", "h", "i"])(
+    "stops the call although the worker of %s is replaced",
+    async (key) => {
+      const { mesh, outcome } = await cancelled({}, { key });
+      await mesh.crashWorker(`guest:${key}`);
+      await mesh.advance(25_000);
+      expect([await outcome, await mesh.get("guest", key).visit()]).toEqual(["MESH_CANCELLED", 1]);
+    },
+  );
+});

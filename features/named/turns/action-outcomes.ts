@@ -530,6 +530,12 @@ export class ActionOutcomes {
     this.#thread.spans.failTurn(cell, error);
   }
 
+  /** Makes sure that this turn does not create the agent, which does not exist yet. Its next action then creates and lists it. */
+  keepAbsent(activation: Activation): void {
+    this.setListed(activation, false);
+    if (!activation.isAbsent) activation.setRecord(undefined);
+  }
+
   /**
    * Sets whether selections such as `kind:*` include the agent. An agent that has a row but does not exist must not be
    * included.

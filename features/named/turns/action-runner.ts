@@ -317,7 +317,7 @@ export class ActionRunner implements TurnSteps {
       return this.#forbid(transaction, call);
     const isMissing = typeof header === "object" && header.mustExist && !activation.exists;
     if (isMissing && !this.#runs.precedesRule(transaction, call)) {
-      this.#keepAbsent(activation);
+      this.#outcomes.keepAbsent(activation);
       return this.#outcomes.fail(transaction, call, notFound(activation.name));
     }
     if (kind.hasLoadHooks && !this.#parts.loadHooks.has(activation))
@@ -386,16 +386,10 @@ export class ActionRunner implements TurnSteps {
     return new Promise((resolve) => origins.wait(code, resolve));
   }
 
-  /** Makes sure that this turn does not create the agent, which does not exist yet. */
-  #keepAbsent(activation: Activation): void {
-    this.#outcomes.setListed(activation, false);
-    if (!activation.isAbsent) activation.setRecord(undefined);
-  }
-
   /** Ends the turn of a call that `allow` has refused. A one-way call is dropped, so that no user can fill the dead letters. */
   #forbid(transaction: Transaction, call: Call): TurnResult {
     const { activation, cell, header } = transaction;
-    if (!activation.exists) this.#keepAbsent(activation);
+    if (!activation.exists) this.#outcomes.keepAbsent(activation);
     if (this.#outcomes.frameKind(cell) !== FrameKind.ASK) return undefined;
     const error = forbiddenCall(call);
     const { ticket } = header as HeaderFields;
@@ -550,7 +544,7 @@ export class ActionRunner implements TurnSteps {
       const text = `${actionOf(call)} of ${activation.name} was an action when this call was stored, and is now a signal; keep the action, and give the signal another name`;
       throw new MeshError("MESH_UNKNOWN_ACTION", text);
     }
-    if (!activation.exists) this.#keepAbsent(activation);
+    if (!activation.exists) this.#outcomes.keepAbsent(activation);
     return this.#runs.signalInTurn(transaction, call);
   }
 

@@ -34,7 +34,8 @@ export function groupRequest(
     (digest ??= digestOf(parts.codec.copyOf([name, asked], "arguments")));
   // A run of format 2 or less has begun without comparing these arguments.
   const compared = run.format >= 3 && { request };
-  return { ...requestFor(parts, run, call, name), changesAgents, ...compared };
+  const isUncancellable = changesAgents && run.mayBeRefunding;
+  return { ...requestFor(parts, run, call, name), changesAgents, isUncancellable, ...compared };
 }
 
 function requestFor(parts: Parts, run: Run, call: GroupCall | TaskCall, name: string): Operation {

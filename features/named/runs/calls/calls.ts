@@ -159,8 +159,7 @@ export function calling(
   return {
     type,
     name: `${agent}.${action}`,
-    // No operator could finish an ordinary action's refund, because its arguments are not stored.
-    isUncancellable: type === "call" && run.hasSeenError && !run.isRun,
+    isUncancellable: type === "call" && run.mayBeRefunding,
     request: () => (digest ??= digestOf(parts.codec.viewOfTuple(plain, "arguments"))),
     prepare,
     adopt(wait) {

@@ -48,7 +48,7 @@ export async function ordinaryCall(
   const wasSent = custodyLog?.hasSent(entry) === true;
   const isRepeat = run.starter.mayHaveSent(entry);
   if (!isRepeat) signal?.throwIfAborted();
-  const open = new OpenCall(Number(isRepeat));
+  const open = new OpenCall(Number(isRepeat), parts.thread.later);
   const stop = (): void => open.stop();
   if (signal?.aborted) stop();
   const isCancelling = run.history.isInterrupting && !wait.operation.isUncancellable;
@@ -94,6 +94,7 @@ export async function ordinaryCall(
   } finally {
     signal?.removeEventListener("abort", stop);
     ordinaryCalls.delete(open);
+    open.close();
     transaction.endWait();
     if (open.isInterrupted) run.continueSoon();
   }

@@ -1,3 +1,8 @@
+import type { Scheduler } from "../../../../base/platform/scheduler.ts";
+
+/** A recall is repeated at this interval, ms, because it is lost if its agent's worker is replaced or its agent moves. */
+const RECALL_AGAIN_MS = 1000;
+
 /** Stops a call of an ordinary action. Its caller still waits for the answer, so that it knows whether the call had an effect. */
 export class OpenCall {
   /** Whether the action's cancellation has stopped it, and so will reject its `await`. */
@@ -5,9 +10,12 @@ export class OpenCall {
   isStopped = false;
   #recall: (() => void) | undefined;
   #copies: number;
+  #cancelTimer: (() => void) | undefined;
+  readonly #later: Scheduler;
 
   /** `earlierCopies` is the number of times that earlier attempts may have sent the call. */
-  constructor(earlierCopies: number) {
+  constructor(earlierCopies: number, later: Scheduler) {
+    this.#later = later;
     this.#copies = earlierCopies;
   }
 
@@ -29,8 +37,18 @@ export class OpenCall {
   }
 
   stop(): void {
-    if (!this.isStopped) this.#recall?.();
+    if (!this.isStopped) this.#keepRecalling();
     this.isStopped = true;
+  }
+
+  /** Call this when the call has ended. */
+  close(): void {
+    this.#cancelTimer?.();
+  }
+
+  #keepRecalling(): void {
+    this.#cancelTimer = this.#later(RECALL_AGAIN_MS, () => this.#keepRecalling());
+    this.#recall?.();
   }
 
   interrupt(): void {
