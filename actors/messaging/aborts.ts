@@ -137,7 +137,8 @@ export class Aborts {
     const cell = this.#parts.cells.cellOf(agent);
     if (cell !== undefined && cell.slot !== 0 && isIt(cell.slot)) {
       if (manner === "withdrawal") named?.onSpared(agent);
-      else abortTurn(cell);
+      // A recall is repeated. A second one must not cut off what the turn does about the first.
+      else if (manner === "abort" || !cell.extras?.controller?.signal.aborted) abortTurn(cell);
       return true;
     }
     const stash = cell?.extras?.stash ?? [];

@@ -32,6 +32,12 @@ const hotel = defineKind({
       await ctx.sleep(100_000);
       ctx.state.booked++;
     },
+    async bookOutside(ctx) {
+      await new Promise((resolve) => ctx.signal.addEventListener("abort", resolve));
+      await ctx.get(hotel, "other").book();
+      ctx.state.booked++;
+    },
+    nap: (ctx) => ctx.sleep(100),
     close: { interrupts: true, run() {} },
     look: { read: (ctx) => ctx.state.booked },
     full: () => refuse("FULL"),
@@ -133,16 +139,40 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
       },
     );
 
-    test.each(["delegate", "all"])("finishes a refund by ctx.%s", async (verb) => {
+    test.each([
+      ["delegate", {}],
+      ["delegate", { idempotent: true }],
+      ["all", {}],
+    ])("finishes a refund by ctx.%s with %o", async (verb, options) => {
       const book = async (ctx) => {
         await ctx
           .get(hotel, "h")
           .full()
           .catch(() => {});
-        await ctx[verb](hotel).book();
+        await ctx[verb](hotel, options).book();
       };
       const [, , booked] = await stopped(book, STOPS[way]);
       expect(booked).toBe(1);
+    });
+
+    test("lets the called action finish a refund that takes long", async () => {
+      const [, , refunds] = await stopped((ctx) => ctx.get(hotel, "h").bookOutside(), STOPS[way]);
+      expect(refunds).toBe(1);
+    });
+
+    test("ends a loop of calls at a sleep, although it has caught an error", async () => {
+      const book = async (ctx) => {
+        await ctx
+          .get(hotel, "h")
+          .full()
+          .catch(() => {});
+        for (;;)
+          await ctx
+            .get(hotel, "h")
+            .nap()
+            .then(() => ctx.sleep(0));
+      };
+      expect(await stopped(book, STOPS[way])).toEqual(["MESH_CANCELLED", 100, 0]);
     });
 
     test("gets the result of a call that has finished anyway", async () => {
