@@ -137,8 +137,9 @@ export class Aborts {
     const cell = this.#parts.cells.cellOf(agent);
     if (cell !== undefined && cell.slot !== 0 && isIt(cell.slot)) {
       if (manner === "withdrawal") named?.onSpared(agent);
+      else if (manner === "abort") abortTurn(cell);
       // A recall is repeated. A second one must not cut off what the turn does about the first.
-      else if (manner === "abort" || !cell.extras?.controller?.signal.aborted) abortTurn(cell);
+      else if (!cell.extras?.controller?.signal.aborted) abortTurn(cell, recallError);
       return true;
     }
     const stash = cell?.extras?.stash ?? [];
@@ -221,8 +222,12 @@ function abortError(): MeshError {
 }
 
 /** Tells an agent's open turn that its caller has aborted it. */
-export function abortTurn(cell: AgentCell): void {
+export function abortTurn(cell: AgentCell, reason: () => Error = abortError): void {
   if (cell.extras?.onAbort !== undefined) cell.extras.onAbort();
   // Reading `signal` creates it, for a turn that reads it only later.
-  else if (!cell.turnSignal().aborted) cell.more.controller?.abort(abortError());
+  else if (!cell.turnSignal().aborted) cell.more.controller?.abort(reason());
+}
+
+function recallError(): MeshError {
+  return new MeshError("MESH_CANCELLED", "the calling action has cancelled this call");
 }

@@ -37,6 +37,11 @@ const hotel = defineKind({
       await ctx.get(hotel, "other").book();
       ctx.state.booked++;
     },
+    async askFirst(ctx) {
+      await new Promise((resolve) => (finishWaiting = resolve));
+      await ctx.get(hotel, "other").book();
+      ctx.state.booked++;
+    },
     nap: (ctx) => ctx.sleep(100),
     close: { interrupts: true, run() {} },
     look: { read: (ctx) => ctx.state.booked },
@@ -172,6 +177,11 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
             .nap()
             .then(() => ctx.sleep(0));
       };
+      expect(await stopped(book, STOPS[way])).toEqual(["MESH_CANCELLED", 100, 0]);
+    });
+
+    test("cancels a called action that has only waited outside ctx at its first call", async () => {
+      const book = (ctx) => ctx.get(hotel, "h").askFirst();
       expect(await stopped(book, STOPS[way])).toEqual(["MESH_CANCELLED", 100, 0]);
     });
 

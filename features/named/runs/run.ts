@@ -442,7 +442,11 @@ export class Run {
 
   /** From now on, the action can be cancelled: by an interrupting call, or by its caller's abort. */
   #becomeCancellable(): void {
-    handleAbort(this.transaction.cell, () => this.cancellation.cancel());
+    const { cell } = this.transaction;
+    handleAbort(cell, () => this.cancellation.cancel());
+    // The calling action has cancelled this one before it had a history, which has only aborted the signal.
+    if (cell.extras?.controller?.signal.reason?.code === "MESH_CANCELLED")
+      this.cancellation.cancel();
     this.#parts.onRun(this, true);
   }
 
