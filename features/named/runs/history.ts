@@ -162,6 +162,16 @@ export class RunHistory {
     return this.#interruption !== undefined;
   }
 
+  /**
+   * Whether an interruption waits until the operation has ended. An ordinary action's refund is protected because no
+   * operator could finish it: only a run's arguments are stored.
+   */
+  isProtected({ operation }: Wait): boolean {
+    return (
+      operation.isUncancellable === true || (operation.mayBeRefund === true && !this.#run.isRun)
+    );
+  }
+
   /** Whether an operation is in progress. */
   get isWaiting(): boolean {
     return this.#open.size + this.#settled.length + this.#held.length > 0;
@@ -546,15 +556,16 @@ export class RunHistory {
   }
 
   /**
-   * Before an interruption: starts the held steps that cannot be cancelled, and takes over the calls that earlier
+   * Before an interruption: starts the held operations that are protected, and takes over the calls that earlier
    * attempts made, so that those get cancelled.
    */
   #startProtected(): void {
     this.#held = this.#held.filter((wait) => {
-      const { isUncancellable, adopt } = wait.operation;
-      if (!isUncancellable && adopt === undefined) return true;
+      const { adopt } = wait.operation;
+      const isProtected = this.isProtected(wait);
+      if (!isProtected && adopt === undefined) return true;
       if (wait.entry === undefined) this.#pair(wait);
-      if (isUncancellable || this.#run.starter.resumesCall(wait)) this.#start(wait);
+      if (isProtected || this.#run.starter.resumesCall(wait)) this.#start(wait);
       else if (wait.entry?.attempts) {
         this.#open.add(wait);
         adopt?.(wait);
@@ -573,7 +584,7 @@ export class RunHistory {
       return;
     }
     this.#startProtected();
-    if ([...this.#open].some(({ operation }) => operation.isUncancellable)) return;
+    if ([...this.#open].some((wait) => this.isProtected(wait))) return;
     if (!supervision.mayInterrupt()) return;
     if ([...this.#open].some(({ needsOutcome }) => needsOutcome)) return;
     const working = [...this.#open].filter(({ stopWork }) => stopWork !== undefined);

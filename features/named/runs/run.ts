@@ -263,14 +263,6 @@ export class Run {
     return !this.isRun && !(this.isRecorded && keyOf(this.transaction.header) !== undefined);
   }
 
-  /**
-   * Whether this is an ordinary action that has caught an error, so that no cancellation may cut its next calls off. No
-   * operator could finish its refund, because its arguments are not stored.
-   */
-  get mayBeRefunding(): boolean {
-    return this.hasSeenError && !this.isRun;
-  }
-
   /** Whether an earlier attempt was that of an ordinary action. */
   get isRerun(): boolean {
     return this.stored?.record.status === "ordinary";

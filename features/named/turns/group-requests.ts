@@ -34,8 +34,8 @@ export function groupRequest(
     (digest ??= digestOf(parts.codec.copyOf([name, asked], "arguments")));
   // A run of format 2 or less has begun without comparing these arguments.
   const compared = run.format >= 3 && { request };
-  const isUncancellable = run.mayBeRefunding && !isRead && !forecast && at === "now";
-  return { ...requestFor(parts, run, call, name), changesAgents, isUncancellable, ...compared };
+  const mayBeRefund = run.hasSeenError && !isRead && !forecast && at === "now";
+  return { ...requestFor(parts, run, call, name), changesAgents, mayBeRefund, ...compared };
 }
 
 function requestFor(parts: Parts, run: Run, call: GroupCall | TaskCall, name: string): Operation {

@@ -51,7 +51,7 @@ export async function ordinaryCall(
   const open = new OpenCall(Number(isRepeat), parts.thread.later);
   const stop = (): void => open.stop();
   if (signal?.aborted) stop();
-  const isCancelling = run.history.isInterrupting && !wait.operation.isUncancellable;
+  const isCancelling = run.history.isInterrupting && !run.history.isProtected(wait);
   if (isCancelling && run.starter.resumesCall(wait)) open.interrupt();
   const isKeyed = !wasSent && run.storage.writesRows;
   const kept: KeptAskOptions = {
