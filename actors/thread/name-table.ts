@@ -25,6 +25,8 @@ const KIND = 2;
 const HASH = 3;
 /** The row's `handled` in the registry when its agent came. */
 const HANDLED_BEFORE = 4;
+/** 1 while the row {@link NameTable.isConfirmed}. */
+const CONFIRMED = 5;
 /** Even, so that the doubles after the entries are aligned. */
 const ENTRY_WORDS = 6;
 /** Reads of an entry that keeps changing, or whose writer died, before it counts as empty. */
@@ -107,9 +109,20 @@ export class NameTable {
     fence();
     this.#bytes.write(name, this.#nameAt(index, length));
     words[at + LENGTH] = length;
+    if (words[at + KIND] !== kind + 1) words[at + CONFIRMED] = 0;
     words[at + KIND] = kind + 1;
     words[at + HASH] = hashOf(name);
     Atomics.store(words, at + SEQUENCE, changing + 1);
+  }
+
+  /** Notes that the row's agent exists, although nothing of it may be stored. That lasts while the row keeps its kind. */
+  confirm(row: number): void {
+    this.#words[1 + this.#indexOf(row) * ENTRY_WORDS + CONFIRMED] = 1;
+  }
+
+  /** See {@link confirm}. A row has its kind already before the first call, which may create no agent. */
+  isConfirmed(row: number): boolean {
+    return this.#words[1 + this.#indexOf(row) * ENTRY_WORDS + CONFIRMED] === 1;
   }
 
   /** Notes when an agent gets a row. Call it before {@link bind}. */
@@ -153,6 +166,7 @@ export class NameTable {
     // An odd sequence was left by a worker that died while it wrote the name.
     words[at + LENGTH] = sequence % 2 === 0 ? -Math.abs(words[at + LENGTH]) : 0;
     words[at + KIND] = 0;
+    words[at + CONFIRMED] = 0;
     Atomics.store(words, at + SEQUENCE, (sequence | 1) + 1);
   }
 

@@ -92,8 +92,6 @@ export class Activation {
   isMigrated = false;
   /** An action has succeeded, but nothing was committed or stored: the agent is stored when it is unloaded. */
   isUnsaved = false;
-  /** An earlier worker or process has listed the agent. It may exist although nothing of it is stored. */
-  wasListed = false;
   /** The number of the cycle that last wrote this agent's snapshot to the journal. */
   writtenIn = 0;
   /** When a call last began or ended, ms of the mesh clock. */
@@ -275,8 +273,8 @@ export class Activation {
   }
 
   /** Copies from the previous activation the fields that must survive a restart of the agent. */
-  continueFrom({ dueMs, timer, boundMs, isRequeued, wasListed }: Activation): void {
-    Object.assign(this, { dueMs, timer, boundMs, isRequeued, wasListed });
+  continueFrom({ dueMs, timer, boundMs, isRequeued }: Activation): void {
+    Object.assign(this, { dueMs, timer, boundMs, isRequeued });
   }
 
   /** Replaces the record. The live state is kept: see {@link rollBack}. */

@@ -122,7 +122,8 @@ export class Directory {
       table.bind(row, name, (isListed ? catalog.find(kindOfName(name))?.index : undefined) ?? -1);
       if (registry.state[row] === VACANT_SLOT || registry.state[row] === STOPPED)
         registry.state[row] = NOT_STARTED;
-      this.begin(row).wasListed = isListed;
+      if (wasActive) table.confirm(row);
+      this.begin(row);
     }
     registry.queueDepth[coordinatorOf(topology, sector)] = 0;
     this.#sectors.set(sector, new SectorRows(sector, free, to - from, topology.sectors === 1));

@@ -138,10 +138,8 @@ export class NamedHost implements NamedRouter {
   }
 
   hasActed(row: number, slot: number): boolean {
-    const { interrupts, thread } = this.#parts;
     const activation = this.#directory.at(row);
-    if (activation === undefined) return false;
-    return interrupts.hasHit(activation, thread.view.overflow.rankOf(slot));
+    return activation !== undefined && this.#parts.interrupts.hasHit(activation, slot);
   }
 
   hasOnlyRepeats(row: number): boolean {

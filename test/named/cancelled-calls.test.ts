@@ -180,6 +180,20 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
       expect(await stopped(book, STOPS[way])).toEqual(["MESH_CANCELLED", 100, 0]);
     });
 
+    test.each([
+      ["call", (ctx) => ctx.get(hotel, "h").undo()],
+      ["task", (ctx) => ctx.delegate(hotel, { idempotent: true }).book()],
+    ])("cancels a %s that follows an error, once the action is a run", async (_, begin) => {
+      const book = async (ctx) => {
+        await ctx
+          .get(hotel, "h")
+          .full()
+          .catch(() => {});
+        await Promise.all([begin(ctx), ctx.step("wait", () => ctx.sleep(3000))]);
+      };
+      expect(await stopped(book, STOPS[way])).toEqual(["MESH_CANCELLED", 100, 0]);
+    });
+
     test("cancels a called action that has only waited outside ctx at its first call", async () => {
       const book = (ctx) => ctx.get(hotel, "h").askFirst();
       expect(await stopped(book, STOPS[way])).toEqual(["MESH_CANCELLED", 100, 0]);
@@ -305,7 +319,7 @@ test.each([{}, { idempotencyKey: "k" }])(
 );
 
 describe("an action that is cancelled while the agent that it calls is loading", () => {
-  async function cancelled(options, { key = "g", isKnown = false } = {}) {
+  async function cancelled(options, { key = "g", isKnown = false, isReplaced = false } = {}) {
     let isHeld = !isKnown;
     const guest = defineKind({
       state: () => ({ visits: 0 }),
@@ -329,6 +343,7 @@ describe("an action that is cancelled while the agent that it calls is loading",
     }
     const outcome = get(options).work();
     await mesh.advance(300);
+    if (isReplaced) await mesh.crashWorker(`guest:${key}`).then(() => mesh.advance(300));
     void job.cancel();
     await mesh.advance(200);
     isHeld = false;
@@ -348,6 +363,13 @@ describe("an action that is cancelled while the agent that it calls is loading",
     finishWaiting();
     await mesh.advance(3000);
     expect([await outcome, (await mesh.all("guest").visit()).ready]).toEqual(["MESH_CANCELLED", 1]);
+  });
+
+  test.each([false, true])("creates no agent; its worker is replaced: %s", async (isReplaced) => {
+    const { mesh, outcome } = await cancelled({ idempotencyKey: "k" }, { isReplaced });
+    finishWaiting();
+    await mesh.advance(3000);
+    expect([await outcome, (await mesh.all("guest").visit()).ready]).toEqual(["MESH_CANCELLED", 0]);
   });
 
   // Some of these agents are on another worker than their caller.

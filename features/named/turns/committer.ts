@@ -72,7 +72,7 @@ export type CommitResult = TurnAnswer | Commit | PendingCommit;
 
 /** The dependencies of {@link Committer}. */
 export interface CommitterParts
-  extends Pick<WorkerParts, "thread" | "codec" | "store" | "callMain"> {
+  extends Pick<WorkerParts, "thread" | "codec" | "store" | "table" | "callMain"> {
   readonly writeBehind: WriteBehind;
   readonly wakeups: Wakeups;
   readonly events: EventHost;
@@ -433,7 +433,10 @@ export class Committer implements SnapshotListener {
   ): CommitResult {
     const { activation, sends, answer } = transaction;
     if (record !== undefined) this.#adopt(transaction, record, snapshot);
-    if (activation.snapshot === undefined) activation.isUnsaved = true;
+    if (activation.snapshot === undefined && !activation.isUnsaved) {
+      activation.isUnsaved = true;
+      this.#parts.table.confirm(activation.row);
+    }
     if (activation.subscribers !== undefined) {
       this.#parts.events.apply(transaction);
       // Publish here, because a transaction with only volatile events has no snapshot, so `onSnapshot` will not be

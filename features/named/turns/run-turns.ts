@@ -186,7 +186,8 @@ export class RunTurns {
 
   /** A message about a run creates no agent, and takes none out of its kind's selections. */
   #createNothing(activation: Activation): void {
-    if (!activation.exists && !activation.wasListed) this.#outcomes.keepAbsent(activation);
+    if (activation.exists || this.#parts.table.isConfirmed(activation.row)) return;
+    this.#outcomes.keepAbsent(activation);
   }
 
   /** The turn of a parent's request about its child. */
@@ -214,10 +215,10 @@ export class RunTurns {
   /** Before the action of an interrupting call: cancels the runs that wait for a retry, or else a stream. */
   interruptInTurn(transaction: Transaction, call: Call, run: () => TurnResult): TurnResult {
     const { activation, cell } = transaction;
-    const { interrupts, thread } = this.#parts;
+    const { interrupts } = this.#parts;
     // If the call has already cancelled something, run its action even though its caller has timed out.
     const isLate = this.#outcomes.frameKind(cell) === FrameKind.ASK && !isAwaited(cell);
-    if (isLate && interrupts.hasHit(activation, thread.view.overflow.rankOf(cell.slot))) {
+    if (isLate && interrupts.hasHit(activation, cell.slot)) {
       detachTurn(cell);
       handleAbort(cell, () => {});
     }

@@ -32,7 +32,7 @@ export class AbortedAsks {
    * a copy of the open run's own call, as a client sends after a restart, the run is cancelled.
    */
   keeps(activation: Activation, slot: number): boolean {
-    if (this.#hasInterrupted(activation, slot)) return true;
+    if (this.#interrupts.hasHit(activation, slot)) return true;
     const call = readCall(this.#thread, slot);
     // A parent run cancels its child with a request.
     if (call === undefined || fieldsOf(headerOf(call.message)).parentRun !== undefined)
@@ -69,12 +69,8 @@ export class AbortedAsks {
     if (!transaction.isAborted && !aborts.isAborted(cell.slot)) return false;
     return (
       view.custody.kindOf(cell.slot) === FrameKind.ASK &&
-      !this.#hasInterrupted(activation, cell.slot)
+      !this.#interrupts.hasHit(activation, cell.slot)
     );
-  }
-
-  #hasInterrupted(activation: Activation, slot: number): boolean {
-    return this.#interrupts.hasHit(activation, this.#thread.view.overflow.rankOf(slot));
   }
 
   #mayHaveHistory(activation: Activation, slot: number, { message, origin }: WaitingCall): boolean {

@@ -102,10 +102,11 @@ export class Interrupts {
   }
 
   /**
-   * Whether the message with this rank has cancelled a run or stream. Such a call gets its turn even if its caller
+   * Whether the message in `slot` has cancelled a run or stream. Such a call gets its turn even if its caller
    * stops waiting.
    */
-  hasHit(activation: Activation, rank: number): boolean {
+  hasHit(activation: Activation, slot: number): boolean {
+    const rank = this.#parts.thread.view.overflow.rankOf(slot);
     return [...(this.#spent.get(activation)?.values() ?? [])].includes(rank);
   }
 

@@ -269,7 +269,7 @@ export class Suspensions {
     thread.mailboxes.remove(row, (entry) => {
       const call = readCall(thread, entry);
       if (call !== undefined && isHarmless(call, run)) return false;
-      const staysDue = isOverflowed(entry) || (call && interrupts.hasHit(activation, call.rank));
+      const staysDue = isOverflowed(entry) || (call && interrupts.hasHit(activation, entry));
       const endMs = staysDue ? Number.POSITIVE_INFINITY : deadlineOf(thread.view, entry);
       untilMs = Math.max(untilMs, endMs);
       return false;
