@@ -139,6 +139,16 @@ export class InheritedOccurrences {
     return undefined;
   }
 
+  /** Withdraws an occurrence of a removed schedule. Resolves with whether agents may have acted on it. */
+  async abandon(record: AgendaRecord): Promise<boolean> {
+    // Only an open operation counts its acts. This one may have ended just before a crash, or be in another node's journal.
+    const isUncounted =
+      !this.#ports.keeping.isOpen(record) &&
+      dueDateOf(record) <= this.#nowMs &&
+      this.hasRun(record);
+    return (await this.withdraw(record)) === false || isUncounted;
+  }
+
   /** A begun occurrence as the shared store must have it now. The nodes that stay act without their orchestrator. */
   withPossibleActs(record: AgendaRecord): AgendaRecord {
     const hasOthers = this.#ports.nodes()?.isAlone !== true;
@@ -184,6 +194,7 @@ export class InheritedOccurrences {
   }
 }
 
-function lost({ request: { id } }: AgendaRecord): Outcome {
+/** The outcome of an occurrence that was cut off, and of which it is unknown how far it has got. */
+export function lost({ request: { id } }: AgendaRecord): Outcome {
   return { error: new MeshError("MESH_CALL_UNCERTAIN", `${id}: ${LOST}`) };
 }

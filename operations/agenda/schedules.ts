@@ -5,7 +5,7 @@ import { defined } from "../../base/coordination/primitives/values.ts";
 import { wallNowMs } from "../../base/platform/clock.ts";
 import { type AgendaRecord, dueDateOf, type ScheduleMark } from "./agenda-record.ts";
 import type { DeviceWithdrawals } from "./device-withdrawals.ts";
-import type { InheritedOccurrences } from "./inherited-occurrences.ts";
+import { type InheritedOccurrences, lost } from "./inherited-occurrences.ts";
 import { type CheckedSchedule, occurrenceId, timesAt, timesOf } from "./occurrences.ts";
 import { type Adoption, adopt, markAfter, storedTimeOf } from "./schedule-adoption.ts";
 import { AGAIN_MS, failureOfTimes, ScheduleRun, type ScheduleRunPorts } from "./schedule-run.ts";
@@ -177,7 +177,7 @@ export class Schedules {
     );
   }
 
-  /** Forgets a schedule that is no longer declared. Its occurrences that were due end as cancelled. */
+  /** Forgets a schedule that is no longer declared. Its occurrences that were due end as cancelled, or as lost if agents may have acted. */
   async #remove(name: string): Promise<void> {
     const { store, keeping, inherited, withdrawals, ends, term } = this.#ports;
     const ownTerm = term();
@@ -187,10 +187,12 @@ export class Schedules {
     const open = records.filter((record) => record.phase === "begun" && !record.isEnded);
     for (const record of open) withdrawals.add(record, undefined);
     const active = records.filter((record) => open.includes(record) || keeping.isOpen(record));
-    await Promise.all(active.map((record) => inherited.withdraw(record)));
+    const mayHaveActed = await Promise.all(active.map((record) => inherited.abandon(record)));
     if (term() !== ownTerm) return;
+    const cutOff = open.filter((each) => mayHaveActed[active.indexOf(each)]);
+    for (const record of cutOff) ends.ended(name, record.request.dateMs, lost(record));
     const due = open
-      .filter((record) => dueDateOf(record) <= nowMs)
+      .filter((record) => dueDateOf(record) <= nowMs && !cutOff.includes(record))
       .map(({ request }) => request.dateMs);
     const isOverdue =
       promise &&

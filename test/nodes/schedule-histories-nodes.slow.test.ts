@@ -22,7 +22,7 @@ const STEPS = ["deploy", "deploy", "kill", "kill at T", "outage", "cancel"];
 test.each(Array.from({ length: SEEDS }, (_, i) => FIRST + i))("seed %i", async (seed) => {
   const chance = new SeededRandom(seed, "history");
   const releases = new RandomReleases(chance, GRID);
-  const model = new ScheduleModel();
+  const model = new ScheduleModel({ hasNodes: true });
   const plant = new PumpNodes(seed, 3);
   const [ends, incidents] = [[], []];
   const log = (...words) => process.env.TRACE && console.log(Math.round(plant.dateMs), ...words);
@@ -152,8 +152,12 @@ test.each(Array.from({ length: 10 }, (_, i) => i + 1))(
     for (const node of nodes) plant.kill(node);
     await plant.pass(10_000);
     plant.schedules = {};
-    for (const { name } of [...nodes.filter((node) => node !== leader), leader]) plant.start(name);
+    const codes = [];
+    for (const { name } of [...nodes.filter((node) => node !== leader), leader]) {
+      const { listeners } = plant.start(name).mesh.mainServices;
+      listeners.on("operationEnded", ({ error }) => codes.push(error?.code));
+    }
     await plant.pass(15_000);
-    expect(plant.acts.length).toBe(before);
+    expect([plant.acts.length, codes.at(-1)]).toEqual([before, "MESH_CALL_UNCERTAIN"]);
   },
 );

@@ -463,6 +463,32 @@ test("a stop lets an occurrence that is due end, so the tree can change", async 
   expect([await actsOf(), ends.map(({ result }) => result?.ready)]).toEqual([["dose"], [2]]);
 });
 
+test.each([
+  [-1000, [], "MESH_CANCELLED", 0],
+  [2000, ["dose"], "MESH_CALL_UNCERTAIN", 1],
+])(
+  "a schedule is removed after a crash at T + %i ms",
+  async (crashMs, acts, code, incidentCount) => {
+    const slow = defineAgent({ ...pump, act: (_acts, _payload, ctx) => ctx.timers.sleep(5000) });
+    const schedules = { dose: { at: at(1), payload: "dose" } };
+    const tree = { line: { agents: { pump: 1, slow: 1 } } };
+    const { mesh, listen, actsOf, incidents } = await plant(schedules, {
+      agent: { pump, slow },
+      tree,
+    });
+    const ends = listen();
+    await mesh.advance(MINUTE + crashMs);
+    delete schedules.dose;
+    await mesh.crash({ downMs: 2000 });
+    await mesh.advance(MINUTE);
+    expect([await actsOf("line/pump"), ends.map(({ error }) => error.code)]).toEqual([
+      acts,
+      [code],
+    ]);
+    expect(incidents()).toHaveLength(incidentCount);
+  },
+);
+
 test("a removed schedule stops catching up", async () => {
   const schedules = { dose: { cron: "0 * * * *", payload: "dose" } };
   const { mesh, actsOf } = await plant(schedules);

@@ -85,7 +85,11 @@ export function schedulesOf(
 export function endOf({ arrivalMs, result, error }): string {
   if (result !== undefined)
     return `${arrivalMs} ${result.status === "SUCCESS" ? "ran" : result.status}`;
-  const outcome = { MESH_CANCELLED: "cancelled", MESH_NOBODY_IN_TIME: "missed" }[error.code];
+  const outcome = {
+    MESH_CANCELLED: "cancelled",
+    MESH_NOBODY_IN_TIME: "missed",
+    MESH_CALL_UNCERTAIN: "uncertain",
+  }[error.code];
   return `${arrivalMs} ${outcome ?? error.message}`;
 }
 

@@ -12,7 +12,7 @@ type Sent = { at: number; gap: number; payload: string; windowEnd: number };
 export class ScheduleModel {
   /** What the agents act on, as "T payload". */
   readonly acts: string[] = [];
-  /** The events, as "T ran", "T missed" or "T cancelled". */
+  /** The events, as "T ran", "T missed", "T cancelled" or "T uncertain". */
   readonly ends: string[] = [];
   lapses = 0;
   /** The gap of each cancelled T. */
@@ -24,6 +24,11 @@ export class ScheduleModel {
   #promise: { at: number; gap: number } | undefined;
   /** The occurrence that the agents had been sent when the orchestrator ended. */
   #sent: Sent | undefined;
+  readonly #hasNodes: boolean;
+
+  constructor({ hasNodes = false } = {}) {
+    this.#hasNodes = hasNodes;
+  }
 
   /** The first T that is not cancelled; undefined if there is no schedule. */
   get next(): number | undefined {
@@ -134,7 +139,9 @@ export class ScheduleModel {
     const promised = this.#promise?.at;
     const due =
       sent?.at ?? (promised <= now && !this.cancelled.has(promised) ? promised : undefined);
-    if (due !== undefined) this.ends.push(`${due} cancelled`);
+    // Several nodes cannot tell whether the others were down at T too.
+    const outcome = this.#hasNodes && sent !== undefined ? "uncertain" : "cancelled";
+    if (due !== undefined) this.ends.push(`${due} ${outcome}`);
     this.lapses += [...this.cancelled.keys()].filter((at) => at > (this.#last ?? now)).length;
     this.restore(new Map());
   }
