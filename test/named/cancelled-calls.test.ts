@@ -42,6 +42,11 @@ const hotel = defineKind({
       await ctx.get(hotel, "other").book();
       ctx.state.booked++;
     },
+    async bookLate(ctx) {
+      await new Promise((resolve) => (finishWaiting = resolve));
+      void ctx.get(account, "b").debit(5);
+      return ++ctx.state.booked;
+    },
     nap: (ctx) => ctx.sleep(100),
     close: { interrupts: true, run() {} },
     look: { read: (ctx) => ctx.state.booked },
@@ -197,6 +202,11 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
     test("cancels a called action that has only waited outside ctx at its first call", async () => {
       const book = (ctx) => ctx.get(hotel, "h").askFirst();
       expect(await stopped(book, STOPS[way])).toEqual(["MESH_CANCELLED", 100, 0]);
+    });
+
+    test("has the unawaited call of an action that has finished anyway", async () => {
+      const book = (ctx) => ctx.get(hotel, "h").bookLate();
+      expect(await stopped(book, STOPS[way])).toEqual(["booked", 65, 1]);
     });
 
     test("gets the result of a call that has finished anyway", async () => {

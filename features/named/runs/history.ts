@@ -335,6 +335,13 @@ export class RunHistory {
     this.continue();
   }
 
+  /** Call this when the action has succeeded. An interruption that it never got must not hold its last calls back. */
+  dropInterruption(): void {
+    if (this.#interruption === undefined) return;
+    this.#interruption = undefined;
+    this.#placeHeld();
+  }
+
   /**
    * Starts no operation until `resume` is called. `caughtUp` resolves when the action has received all outcomes so far,
    * so that its state is up to date, or when the attempt has ended.

@@ -562,6 +562,7 @@ export class Run {
       this.openChecks?.forEach(invoke);
       if (this.isRecorded && !this.isFormer) checkAwaited(this);
       if (this.departure !== undefined) throw this.departure;
+      this.history.dropInterruption();
     }
     this.history.close();
     this.#end();
