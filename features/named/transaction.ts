@@ -61,6 +61,7 @@ export type Change =
 export interface RunHandle {
   readonly running: ReadonlySet<RunningStep> | undefined;
   readonly hasEffects: boolean;
+  readonly history: { readonly holdsEffect: boolean };
   readonly hasLongWait: boolean;
   readonly cancellation: { readonly isDelivered: boolean };
   /** Callbacks for the action's changes, which detect changes that are made inside a step. */
@@ -310,6 +311,7 @@ export class Transaction {
    */
   hasOnlyRead(codec: StateCodec): boolean {
     if (this.kind.interrupts?.has(this.action)) return false;
+    if (this.run?.history.holdsEffect) return false;
     return !this.#waits?.open && this.run?.hasEffects !== true && this.isUnchanged(codec);
   }
 

@@ -47,6 +47,10 @@ const hotel = defineKind({
       void ctx.get(account, "b").debit(5);
       return ++ctx.state.booked;
     },
+    async forward(ctx) {
+      await new Promise((resolve) => (finishWaiting = resolve));
+      void ctx.get(account, "b").debit(5);
+    },
     nap: (ctx) => ctx.sleep(100),
     close: { interrupts: true, run() {} },
     look: { read: (ctx) => ctx.state.booked },
@@ -207,6 +211,11 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
     test("has the unawaited call of an action that has finished anyway", async () => {
       const book = (ctx) => ctx.get(hotel, "h").bookLate();
       expect(await stopped(book, STOPS[way])).toEqual(["booked", 65, 1]);
+    });
+
+    test("as a run, gets the result of a child whose only effect is such a call", async () => {
+      const book = (ctx) => ctx.step("check", () => {}).then(() => ctx.get(hotel, "h").forward());
+      expect(await stopped(book, STOPS[way])).toEqual(["booked", 65, 0]);
     });
 
     test("gets the result of a call that has finished anyway", async () => {

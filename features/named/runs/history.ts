@@ -172,6 +172,11 @@ export class RunHistory {
     );
   }
 
+  /** Whether an effect is held back that would start if the action succeeded now. */
+  get holdsEffect(): boolean {
+    return !this.#isClosed && this.#held.some(({ operation }) => isEffect(operation.type));
+  }
+
   /** Whether an operation is in progress. */
   get isWaiting(): boolean {
     return this.#open.size + this.#settled.length + this.#held.length > 0;
