@@ -38,10 +38,14 @@ export class DeviceWithdrawals {
     for (const item of this.#ports.store.items) if ("withdrawn" in item) this.#nextMs.set(item, 0);
   }
 
+  /** Whether the mesh has a kind whose agents run outside it. */
+  get hasDevices(): boolean {
+    return this.#ports.thread.view.names?.outline.some(({ remote }) => remote) === true;
+  }
+
   /** Stores the withdrawal of an occurrence. `twinMs` is the T that replaces it, ms since the epoch. */
   add({ messageId, request, windowMs }: AgendaRecord, twinMs: number | undefined): void {
-    const { thread, store } = this.#ports;
-    if (thread.view.names?.outline.some(({ remote }) => remote) !== true) return;
+    if (!this.hasDevices) return;
     const { id, idForDevices = id, dateMs } = request;
     const withdrawal = {
       withdrawn: messageId,
@@ -53,7 +57,7 @@ export class DeviceWithdrawals {
     };
     for (const known of this.#nextMs.keys())
       if (keyOf(known) === keyOf(withdrawal)) this.#nextMs.delete(known);
-    store.put(withdrawal);
+    this.#ports.store.put(withdrawal);
     this.#nextMs.set(withdrawal, 0);
     this.tick();
   }

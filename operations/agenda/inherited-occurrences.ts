@@ -141,11 +141,10 @@ export class InheritedOccurrences {
 
   /** Withdraws an occurrence of a removed schedule. Resolves with whether agents may have acted on it. */
   async abandon(record: AgendaRecord): Promise<boolean> {
-    // Only an open operation counts its acts. This one may have ended just before a crash, or be in another node's journal.
-    const isUncounted =
-      !this.#ports.keeping.isOpen(record) &&
-      dueDateOf(record) <= this.#nowMs &&
-      this.hasRun(record);
+    const { keeping, withdrawals } = this.#ports;
+    // An operation that is not open may have ended just before a crash, or be in another node's journal. Devices act without the mesh.
+    const countsActs = keeping.isOpen(record) && !withdrawals.hasDevices;
+    const isUncounted = !countsActs && dueDateOf(record) <= this.#nowMs && this.hasRun(record);
     return (await this.withdraw(record)) === false || isUncounted;
   }
 

@@ -84,6 +84,16 @@ describe("a device that was told 00:06", () => {
     }
   });
 
+  test("may have acted if the mesh was down at T, and returns without the schedule", async () => {
+    const { mesh, schedules, doses, until, ends } = await pool();
+    await until(5.9);
+    delete schedules.dose;
+    await mesh.crash({ downMs: MINUTE });
+    await until(10);
+    expect(doses).toEqual(["1: 500", "6: 500"]);
+    expect(ends.map(({ error }) => error?.code)).toEqual(["MESH_CALL_UNCERTAIN"]);
+  });
+
   test("hears of a cancellation when it returns after a restart", async () => {
     const { mesh, device, doses, until } = await pool();
     device.cut();
