@@ -51,6 +51,14 @@ const hotel = defineKind({
       await new Promise((resolve) => (finishWaiting = resolve));
       void ctx.get(account, "b").debit(5);
     },
+    async forwardAfter(ctx, microtasks) {
+      await new Promise((resolve) => (finishWaiting = resolve));
+      const charge = async () => {
+        for (let i = 0; i < microtasks; i++) await 0;
+        await ctx.get(account, "b").debit(5);
+      };
+      charge().catch(() => {});
+    },
     nap: (ctx) => ctx.sleep(100),
     close: { interrupts: true, run() {} },
     look: { read: (ctx) => ctx.state.booked },
@@ -216,6 +224,15 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
     test("as a run, gets the result of a child whose only effect is such a call", async () => {
       const book = (ctx) => ctx.step("check", () => {}).then(() => ctx.get(hotel, "h").forward());
       expect(await stopped(book, STOPS[way])).toEqual(["booked", 65, 0]);
+    });
+
+    test("as a run, has a child's last call only together with its result", async () => {
+      for (let microtasks = 1; microtasks <= 6; microtasks++) {
+        const book = (ctx) =>
+          ctx.step("check", () => {}).then(() => ctx.get(hotel, "h").forwardAfter(microtasks));
+        const [result, balance] = await stopped(book, STOPS[way]);
+        expect(["booked 65", "MESH_CANCELLED 100"]).toContain(`${result} ${balance}`);
+      }
     });
 
     test("gets the result of a call that has finished anyway", async () => {

@@ -562,7 +562,8 @@ export class Run {
       this.openChecks?.forEach(invoke);
       if (this.isRecorded && !this.isFormer) checkAwaited(this);
       if (this.departure !== undefined) throw this.departure;
-      this.history.dropInterruption();
+      // A child that stores no result counts as cancelled, so it must not have an effect now.
+      if (!this.transaction.isUnchangedCall) this.history.dropInterruption();
     }
     this.history.close();
     this.#end();
