@@ -58,8 +58,11 @@ export class ArrivingStates {
     return this.#check !== undefined && isCurrent && !this.isFailing;
   }
 
-  /** Call when a sector's agents have been told to start. `unrestored` are those that its last node could not restore either. */
-  onArrival(sector: number, start: SectorStart, unrestored: readonly number[]): void {
+  /**
+   * Call when a sector's agents are about to start, because a slow `restore` delays {@link onArrival}. `unrestored` are those that
+   * its last node could not restore either.
+   */
+  onPlaced(sector: number, start: SectorStart, unrestored: readonly number[]): void {
     if (typeof start === "string") return;
     const { topology, registry } = this.#ports.endpoint;
     const excused = new Set(unrestored);
@@ -68,7 +71,14 @@ export class ArrivingStates {
       .filter((agent) => !isNamedRow(topology, agent) && !excused.has(agent))
       .filter((agent) => !staysDown(registry, agent));
     this.#stored.set(sector, agents);
-    this.#starting = this.#starting.concat(agents);
+  }
+
+  /** Call when the sector's move has ended. Some of its agents may still be starting. */
+  onArrival(sector: number, start: SectorStart, unrestored: readonly number[]): void {
+    if (typeof start === "string") return;
+    // Again, because an agent may have ended during its start.
+    this.onPlaced(sector, start, unrestored);
+    this.#starting = this.#starting.concat(this.#stored.get(sector) ?? []);
     this.#collectStarted();
   }
 

@@ -222,6 +222,7 @@ export class SectorMoves {
       void endpoint.awaitListeners(endpoint.events.onStart(leaseId), nodes, holds);
       endpoint.gateway.onSectorBack(leaseId);
       endpoint.watches.onArrival(leaseId);
+      arrivingStates.onPlaced(leaseId, states, ended.unrestored);
     };
     const tenure = { holds, settle, barrier, earlierSends, ended, onPlaced };
     await endpoint.takeOver(leaseId, epoch, states, tenure, past);
