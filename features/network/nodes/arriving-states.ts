@@ -31,6 +31,8 @@ export class ArrivingStates {
   readonly #stored = new Map<number, readonly number[]>();
   /** Those of them that are still starting. The check counts them as restored, and is repeated if one fails. */
   #starting: readonly number[] = [];
+  /** The sectors whose moves have not ended, so that it is not known yet which of their agents are starting. */
+  readonly #moving = new Set<number>();
   /** The agents that could not be restored since the last check. */
   #unchecked: number[] = [];
   /** The agents that have failed the check, and are still unrestored here. */
@@ -54,7 +56,7 @@ export class ArrivingStates {
 
   /** Whether every state that has arrived has been checked, and the check has passed. */
   get hasPassed(): boolean {
-    const isCurrent = this.#starting.length + this.#unchecked.length === 0 && !this.#isChecking;
+    const isCurrent = this.#haveStarted && this.#unchecked.length === 0 && !this.#isChecking;
     return this.#check !== undefined && isCurrent && !this.isFailing;
   }
 
@@ -71,13 +73,15 @@ export class ArrivingStates {
       .filter((agent) => !isNamedRow(topology, agent) && !excused.has(agent))
       .filter((agent) => !staysDown(registry, agent));
     this.#stored.set(sector, agents);
+    this.#moving.add(sector);
   }
 
   /** Call when the sector's move has ended. Some of its agents may still be starting. */
   onArrival(sector: number, start: SectorStart, unrestored: readonly number[]): void {
-    if (typeof start === "string") return;
     // Again, because an agent may have ended during its start.
     this.onPlaced(sector, start, unrestored);
+    this.#moving.delete(sector);
+    if (typeof start === "string") return;
     this.#starting = this.#starting.concat(this.#stored.get(sector) ?? []);
     this.#collectStarted();
   }
@@ -89,10 +93,16 @@ export class ArrivingStates {
     this.#unchecked = this.#unchecked.concat(agents.filter(this.#isUnrestoredHere));
   }
 
+  /** Whether all stored agents that have come here have started, or failed to. */
+  get #haveStarted(): boolean {
+    const { endpoint } = this.#ports;
+    return this.#starting.length === 0 && ![...this.#moving].some((each) => endpoint.isHere(each));
+  }
+
   /** Whether the node has sectors, none is moving, and their stored agents have started or failed to. */
   get #isServing(): boolean {
     const { leases, isSettled } = this.#ports;
-    return leases.held > 0 && this.#starting.length === 0 && isSettled();
+    return leases.held > 0 && this.#haveStarted && isSettled();
   }
 
   /** Waits for this node's share of the sectors, and rejects as `check` does. Later arrivals get the same check. */
