@@ -68,6 +68,12 @@ const hotel = defineKind({
   },
 });
 
+const catchRefusal = (ctx, key = "h") =>
+  ctx
+    .get(hotel, key)
+    .full()
+    .catch(() => {});
+
 const trip = (book) => async (ctx) => {
   await ctx.get(account, "b").debit(30);
   try {
@@ -129,10 +135,7 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
 
     test("finishes the calls that follow an error, which may be a refund", async () => {
       const book = async (ctx) => {
-        await ctx
-          .get(hotel, "other")
-          .full()
-          .catch(() => {});
+        await catchRefusal(ctx, "other");
         await ctx.get(hotel, "h").insist();
         await ctx.get(account, "b").debit(-30);
       };
@@ -167,10 +170,7 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
       ["all", {}],
     ])("finishes a refund by ctx.%s with %o", async (verb, options) => {
       const book = async (ctx) => {
-        await ctx
-          .get(hotel, "h")
-          .full()
-          .catch(() => {});
+        await catchRefusal(ctx);
         await ctx[verb](hotel, options).book();
       };
       const [, , booked] = await stopped(book, STOPS[way]);
@@ -184,10 +184,7 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
 
     test("ends a loop of calls at a sleep, although it has caught an error", async () => {
       const book = async (ctx) => {
-        await ctx
-          .get(hotel, "h")
-          .full()
-          .catch(() => {});
+        await catchRefusal(ctx);
         for (;;)
           await ctx
             .get(hotel, "h")
@@ -202,10 +199,7 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
       ["task", (ctx) => ctx.delegate(hotel, { idempotent: true }).book()],
     ])("cancels a %s that follows an error, once the action is a run", async (_, begin) => {
       const book = async (ctx) => {
-        await ctx
-          .get(hotel, "h")
-          .full()
-          .catch(() => {});
+        await catchRefusal(ctx);
         await Promise.all([begin(ctx), ctx.step("wait", () => ctx.sleep(3000))]);
       };
       expect(await stopped(book, STOPS[way])).toEqual(["MESH_CANCELLED", 100, 0]);
