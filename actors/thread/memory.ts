@@ -130,6 +130,8 @@ export interface MeshPlan {
   /** Spawned children present at the start, each listed after its parent. */
   readonly children?: readonly PlacedChild[];
   readonly seed: number;
+  /** 32 random bytes that are never stored, so what they encrypt is unreadable once the mesh has stopped. */
+  readonly passingKey: Uint8Array;
   /** True if the agents are spread over several nodes. */
   readonly hasNodes?: boolean;
   /** How arrivals are predicted. */
@@ -139,6 +141,11 @@ export interface MeshPlan {
   readonly journal?: JournalPlan;
   /** Absent when signing is off. */
   readonly trust?: TrustPlan;
+}
+
+/** Makes a {@link MeshPlan.passingKey}. It does not follow the seed, which is no secret. */
+export function newPassingKey(): Uint8Array {
+  return crypto.getRandomValues(new Uint8Array(32));
 }
 
 /** All shared memory of a mesh. Main allocates it once, and it outlives every worker. */

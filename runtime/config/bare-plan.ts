@@ -1,4 +1,9 @@
-import { createMemory, type MeshPlan, planLanes } from "../../actors/thread/memory.ts";
+import {
+  createMemory,
+  type MeshPlan,
+  newPassingKey,
+  planLanes,
+} from "../../actors/thread/memory.ts";
 import { createTopology, type TopologyOptions } from "../../base/coordination/topology/topology.ts";
 import { DEFAULT_BOUNDS } from "../../mailbox/overflow.ts";
 import { completeSupervision } from "../../supervisors/restart.ts";
@@ -33,6 +38,7 @@ export function barePlan(
     moduleMemory: [],
     capabilities: [],
     seed: 1,
+    passingKey: newPassingKey(),
     predictor: "arrival",
     memory: createMemory(createTopology(topology), threads, lanes, custodyBytes, "arrival"),
   };

@@ -3,6 +3,7 @@ import {
   type JournalPlan,
   type MeshMemory,
   type MeshPlan,
+  newPassingKey,
   planLanes,
 } from "../../actors/thread/memory.ts";
 import { InvalidOptionError } from "../../base/api/actor/errors.ts";
@@ -69,6 +70,7 @@ export function planMesh(
     moduleMemory: modules.memory,
     capabilities: modules.capabilities,
     seed: settings.seed,
+    passingKey: newPassingKey(),
     hasNodes: options.nodes !== undefined,
     predictor,
     ...defined({

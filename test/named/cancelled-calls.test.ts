@@ -59,7 +59,7 @@ const hotel = defineKind({
       };
       charge().catch(() => {});
     },
-    nap: (ctx) => ctx.sleep(100),
+    bookInStep: (ctx) => ctx.step("ask", () => ctx.sleep(2000)).then(() => ++ctx.state.booked),
     close: { interrupts: true, run() {} },
     look: { read: (ctx) => ctx.state.booked },
     full: () => refuse("FULL"),
@@ -85,11 +85,12 @@ const trip = (book) => async (ctx) => {
   }
 };
 
+const PASSWORD = "made-up password";
 const TICKET = { session: "tab", number: 1, settled: 0 };
 const CALLERS = {
-  directly: (mesh, signal) => mesh.get("job", "a", { signal }).work(),
-  "by a client": (mesh, signal) =>
-    mesh.named.port.call("job", "a", "work", [], { signal }, { ticket: TICKET }),
+  directly: (mesh, signal, args = []) => mesh.get("job", "a", { signal }).work(...args),
+  "by a client": (mesh, signal, args = []) =>
+    mesh.named.port.call("job", "a", "work", args, { signal }, { ticket: TICKET }),
 };
 const STOPS = {
   "its caller's abort": (_, abort) => abort.abort(),
@@ -133,13 +134,78 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
       expect(outcome).toEqual(["MESH_CANCELLED", 100, 0]);
     });
 
-    test("finishes the calls that follow an error, which may be a refund", async () => {
-      const book = async (ctx) => {
-        await catchRefusal(ctx, "other");
-        await ctx.get(hotel, "h").insist();
-        await ctx.get(account, "b").debit(-30);
-      };
-      expect(await stopped(book, STOPS[way])).toEqual(["booked", 100, 1]);
+    test.each(Object.keys(BOOKINGS))("cancels a %s that follows a caught error", async (name) => {
+      const book = (ctx) => catchRefusal(ctx).then(() => BOOKINGS[name](ctx));
+      expect(await stopped(book, STOPS[way])).toEqual(["MESH_CANCELLED", 100, 0]);
+    });
+
+    describe("during a refund", () => {
+      async function cutOff(refund) {
+        const work = async (ctx, _step, password) => {
+          await ctx.get(account, "b").debit(30);
+          await catchRefusal(ctx);
+          await refund(ctx);
+          await ctx.get(account, "b").debit(-30);
+          return password;
+        };
+        const started = await start(work, { kinds: { hotel } });
+        const { mesh } = started;
+        await mesh.get("hotel", "h").booked();
+        const abort = new AbortController();
+        CALLERS[caller](mesh, abort.signal, [PASSWORD]).catch(() => {});
+        await mesh.advance(500);
+        STOPS[way](mesh, abort);
+        await mesh.advance(10_000);
+        const [run] = await started.runs();
+        expect([run.status, await started.balance()]).toEqual(["failed", 70]);
+        const replay = async () => {
+          await mesh.named.runs.replay("job:a", run.id);
+          await mesh.advance(10_000);
+        };
+        return { ...started, run, replay };
+      }
+
+      test.each([
+        ["call", BOOKINGS.call],
+        ["call of a run", (ctx) => ctx.get(hotel, "h").bookInStep()],
+        ["task", BOOKINGS.task],
+        ["idempotent task", (ctx) => ctx.delegate(hotel, { idempotent: true }).book()],
+      ])("is kept as a failed run, whose replay finishes the %s", async (_, refund) => {
+        const { mesh, job, balance, replay } = await cutOff(refund);
+        await mesh.crashWorker("job:a");
+        await replay();
+        const booked = await mesh.get("hotel", "h").booked();
+        expect([await job.result(), await balance(), booked]).toEqual([PASSWORD, 100, 1]);
+        const left = await mesh.named.runs.list({ agent: "job" });
+        expect([left, await mesh.deadLetters.list()]).toEqual([[], []]);
+      });
+
+      test("stores its arguments only encrypted", async () => {
+        const { mesh, run } = await cutOff(BOOKINGS.call);
+        await mesh.named.flush();
+        const range = { from: "", to: "\xff", reverse: false, limit: 100 };
+        const stored = Buffer.from(await mesh.named.store.rows("job:a", range));
+        expect([stored.includes("hotel:h.book"), stored.includes(PASSWORD)]).toEqual([true, false]);
+        const letters = await mesh.deadLetters.list();
+        expect(letters).toMatchObject([{ run: run.id }]);
+        expect(JSON.stringify(letters)).not.toContain(PASSWORD);
+        expect((await mesh.named.runs.show("job:a", run.id)).args).toBe("[encrypted]");
+      });
+
+      test("refuses its replay after a restart, and stays until it is cancelled", async () => {
+        const { mesh, run, runs, balance, replay } = await cutOff(BOOKINGS.call);
+        await mesh.crash();
+        await replay();
+        await replay();
+        const error = expect.stringContaining("cannot be replayed");
+        expect(await runs()).toMatchObject([{ status: "failed", error }]);
+        expect([await balance(), (await mesh.deadLetters.list()).length]).toEqual([70, 1]);
+        const { history } = await mesh.named.runs.show("job:a", run.id);
+        expect(history[0]).toMatchObject({ name: "account:b.debit", isKept: true });
+        await mesh.named.runs.cancel("job:a", run.id);
+        await mesh.advance(1000);
+        expect([await runs(), await mesh.deadLetters.list()]).toEqual([[], []]);
+      });
     });
 
     test.each(["no fault", "crashWorker", "crash"])(
@@ -164,34 +230,9 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
       },
     );
 
-    test.each([
-      ["delegate", {}],
-      ["delegate", { idempotent: true }],
-      ["all", {}],
-    ])("finishes a refund by ctx.%s with %o", async (verb, options) => {
-      const book = async (ctx) => {
-        await catchRefusal(ctx);
-        await ctx[verb](hotel, options).book();
-      };
-      const [, , booked] = await stopped(book, STOPS[way]);
-      expect(booked).toBe(1);
-    });
-
     test("lets the called action finish a refund that takes long", async () => {
       const [, , refunds] = await stopped((ctx) => ctx.get(hotel, "h").bookOutside(), STOPS[way]);
       expect(refunds).toBe(1);
-    });
-
-    test("ends a loop of calls at a sleep, although it has caught an error", async () => {
-      const book = async (ctx) => {
-        await catchRefusal(ctx);
-        for (;;)
-          await ctx
-            .get(hotel, "h")
-            .nap()
-            .then(() => ctx.sleep(0));
-      };
-      expect(await stopped(book, STOPS[way])).toEqual(["MESH_CANCELLED", 100, 0]);
     });
 
     test.each([

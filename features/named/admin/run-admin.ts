@@ -196,7 +196,7 @@ export function runAdmin(parts: RunAdminParts): Runs {
       return {
         ...summaryOf(agent, record),
         // Print the arguments on one line, because they are shown in the run's title.
-        args: printed(call.args, TEXT).replace(/\n\s*/g, " "),
+        args: call.sealed ? "[encrypted]" : printed(call.args, TEXT).replace(/\n\s*/g, " "),
         ...(address !== undefined && { caller: address }),
         ...(progress !== undefined && { progress }),
         ...(isWaiting && { awaitedSignals: [...new Set(awaited)] }),

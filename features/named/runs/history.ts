@@ -162,16 +162,6 @@ export class RunHistory {
     return this.#interruption !== undefined;
   }
 
-  /**
-   * Whether an interruption waits until the operation has ended. An ordinary action's refund is protected because no
-   * operator could finish it: only a run's arguments are stored.
-   */
-  isProtected({ operation }: Wait): boolean {
-    return (
-      operation.isUncancellable === true || (operation.mayBeRefund === true && !this.#run.isRun)
-    );
-  }
-
   /** Whether an effect is held back that would start if the action succeeded now. */
   get holdsEffect(): boolean {
     return !this.#isClosed && this.#held.some(({ operation }) => isEffect(operation.type));
@@ -568,16 +558,15 @@ export class RunHistory {
   }
 
   /**
-   * Before an interruption: starts the held operations that are protected, and takes over the calls that earlier
+   * Before an interruption: starts the held operations that cannot be cancelled, and takes over the calls that earlier
    * attempts made, so that those get cancelled.
    */
-  #startProtected(): void {
+  #startUncancellable(): void {
     this.#held = this.#held.filter((wait) => {
-      const { adopt } = wait.operation;
-      const isProtected = this.isProtected(wait);
-      if (!isProtected && adopt === undefined) return true;
+      const { adopt, isUncancellable } = wait.operation;
+      if (!isUncancellable && adopt === undefined) return true;
       if (wait.entry === undefined) this.#pair(wait);
-      if (isProtected || this.#run.starter.resumesCall(wait)) this.#start(wait);
+      if (isUncancellable || this.#run.starter.resumesCall(wait)) this.#start(wait);
       else if (wait.entry?.attempts) {
         this.#open.add(wait);
         adopt?.(wait);
@@ -595,8 +584,8 @@ export class RunHistory {
       if (!isFinal) supervision.abortSignal(error);
       return;
     }
-    this.#startProtected();
-    if ([...this.#open].some((wait) => this.isProtected(wait))) return;
+    this.#startUncancellable();
+    if ([...this.#open].some(({ operation }) => operation.isUncancellable)) return;
     if (!supervision.mayInterrupt()) return;
     if ([...this.#open].some(({ needsOutcome }) => needsOutcome)) return;
     const working = [...this.#open].filter(({ stopWork }) => stopWork !== undefined);

@@ -12,8 +12,6 @@ export interface Operation {
   request?(): string;
   /** If true, an interruption of the run waits until this operation has ended. */
   readonly isUncancellable?: boolean;
-  /** Whether this follows a caught error, and may change something. See `RunHistory.isProtected`. */
-  readonly mayBeRefund?: boolean;
   /** Whether this `request` calls an action that may change named agents. Only a kept history makes that take effect once. */
   readonly changesAgents?: boolean;
   /** Whether this is a sleep that makes its action a run. */

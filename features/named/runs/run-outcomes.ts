@@ -35,7 +35,6 @@ interface RecordingRun {
   readonly isRecorded: boolean;
   readonly size: number;
   bytes: number;
-  hasSeenError: boolean;
   wallMs(): number;
   touch(entry: Entry): void;
   refuse(code: string, problem: string): MeshError;
@@ -105,7 +104,6 @@ export class RunOutcomes {
     const run = this.#run;
     const entry = wait.entry as Entry;
     const { type } = entry;
-    run.hasSeenError ||= isError;
     const isTaken = type === "receive" && value !== undefined;
     entry.isFinal = !isError && (isTaken || (isEffect(type) && !entry.isUnchanged));
     forgetTimers(entry);

@@ -9,6 +9,7 @@ import { firstRecord, ordinaryRecord, reopenedRecord } from "./opening-records.t
 import type { Wait } from "./operation.ts";
 import type { CustodyLog } from "./ordinary/custody-log.ts";
 import type { CustodyLogs } from "./ordinary/custody-logs.ts";
+import { sealCall } from "./ordinary/sealed-calls.ts";
 import { inputOf } from "./schema-output.ts";
 import { keyOf } from "./stored/kept-runs.ts";
 import {
@@ -195,12 +196,21 @@ export class RunStorage {
     return this.#log;
   }
 
+  /** Whether the arguments are those of an ordinary action, which nothing may store in the clear. */
+  get hasSecretArguments(): boolean {
+    return !this.#run.isRun || this.#run.stored?.call.sealed !== undefined;
+  }
+
   /** The call as a run stores it. */
   call(): RunCall {
     const { transaction, stored, codec } = this.#run;
+    const { header, originId } = transaction;
+    const sealed = stored?.call.sealed;
+    if (sealed !== undefined) return { args: [], header: undefined, originId, sealed };
     const args = this.arguments();
     const input = stored?.call.input ?? inputOf(transaction, codec, args);
-    return { args, header: transaction.header, originId: transaction.originId, input };
+    const call = { args, header, originId, input };
+    return this.hasSecretArguments ? sealCall(this.#parts, call) : call;
   }
 
   /** The call's arguments, decoded again because the action may have changed its own. */

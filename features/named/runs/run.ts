@@ -138,8 +138,6 @@ export class Run {
   bytes = 0;
   /** Whether this attempt has begun a wait that is long enough to be stored. */
   hasLongWait = false;
-  /** Whether the action has been given an error, so that what follows may be a compensation. */
-  hasSeenError = false;
   /** The number of running steps with `cancellable: false`, including nested ones. */
   uncancellableSteps = 0;
   /**
@@ -193,10 +191,7 @@ export class Run {
         departAmbiguous: ({ name }) => this.fail(ambiguousStepError(transaction, name)),
         departDisplaced: (operation) => this.fail(displacedEntryError(transaction, operation)),
         mayInterrupt: () => this.uncancellableSteps === 0 && this.#stopCalls(),
-        onReplayed: (entry) => {
-          this.hasSeenError ||= entry.error !== undefined;
-          this.retryCheck?.onReplayed(entry);
-        },
+        onReplayed: (entry) => this.retryCheck?.onReplayed(entry),
         onInterrupted: (isFinal) => this.cancellation.onInterrupted(isFinal),
         onNewOutcome: () => {
           this.#hasNewOutcome = true;

@@ -365,13 +365,13 @@ export class ActionOutcomes {
   #failRun(run: Run, message: Call, error: unknown): TurnResult {
     const { activation, kind, cell } = run.transaction;
     const isOneWay = this.frameKind(cell) === FrameKind.TELL;
-    const fate = run.isRun ? fateOf(run, error, !isOneWay && isAwaited(cell)) : "none";
+    const fate = fateOf(run, error, !isOneWay && isAwaited(cell));
     if (fate === "dead letter")
       this.log(activation, message, error, "a run failed, and is a dead letter");
     const next = new Transaction(activation, kind, cell);
     next.answer = isOneWay ? undefined : this.errorOutcome(cell, error);
     return this.#commitRun(next, message, () =>
-      run.isRun
+      run.isRun || fate === "dead letter"
         ? failRun(this.#parts, next, run, error, fate)
         : failOrdinary(this.#parts, next, run),
     );

@@ -25,7 +25,7 @@ export function groupRequest(
   name: string,
 ): Operation {
   const kind = call.verb === "task" ? undefined : parts.catalog.find(call.kind);
-  const { forecast, idempotent, at = "now" } = Object(call.options);
+  const { forecast, idempotent } = Object(call.options);
   const isRead = call.verb !== "task" && kind?.reads?.has(call.action);
   const changesAgents = !(isRead || kind?.remote || forecast || idempotent);
   const asked = call.verb === "task" ? call.task : call.args;
@@ -34,8 +34,7 @@ export function groupRequest(
     (digest ??= digestOf(parts.codec.copyOf([name, asked], "arguments")));
   // A run of format 2 or less has begun without comparing these arguments.
   const compared = run.format >= 3 && { request };
-  const mayBeRefund = run.hasSeenError && !isRead && !forecast && at === "now";
-  return { ...requestFor(parts, run, call, name), changesAgents, mayBeRefund, ...compared };
+  return { ...requestFor(parts, run, call, name), changesAgents, ...compared };
 }
 
 function requestFor(parts: Parts, run: Run, call: GroupCall | TaskCall, name: string): Operation {

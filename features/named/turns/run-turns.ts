@@ -16,7 +16,8 @@ import { updateRuns } from "../runs/endings/run-ending.ts";
 import { deadLetterSignals } from "../runs/endings/signal-ending.ts";
 import { isSpentKey, spentKeyError, spentKeyOf } from "../runs/endings/spent-keys.ts";
 import type { CustodyLog } from "../runs/ordinary/custody-log.ts";
-import { lostHistoryError } from "../runs/ordinary/rerun-errors.ts";
+import { lostHistoryError, unkeptError } from "../runs/ordinary/rerun-errors.ts";
+import { unsealCall } from "../runs/ordinary/sealed-calls.ts";
 import { Run, type RunParts } from "../runs/run.ts";
 import { unreceivedIn } from "../runs/signals.ts";
 import { KeptRuns, keyOf, originOf, originOfCall } from "../runs/stored/kept-runs.ts";
@@ -307,10 +308,12 @@ export class RunTurns {
   #resume(
     transaction: Transaction,
     message: Call,
-    stored: StoredRun,
+    loaded: StoredRun,
     isMessage: boolean,
   ): TurnResult {
     const { activation, cell } = transaction;
+    const unsealed = unsealCall(this.#parts, loaded.call);
+    const stored = { ...loaded, call: unsealed ?? loaded.call };
     const { record, call } = stored;
     const { name } = activation;
     const { schedule } = transaction;
@@ -341,6 +344,8 @@ export class RunTurns {
     if (actionOf(message) === CANCEL) run.cancellation.cancelByCommand(cancelNumber);
     const args = record.status === "ordinary" ? argumentsOf(message) : call.args;
     const again = callOf(name, undefined, record.action, args);
+    if (unsealed === undefined || record.isIncomplete)
+      return this.#steps.reject(transaction, again, run.fail(unkeptError(record.action, name)));
     return this.#steps.runAgain(transaction, again, scheduled === undefined ? again : [name]);
   }
 }

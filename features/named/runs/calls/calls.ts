@@ -66,7 +66,7 @@ export function requesting(
 ): Operation {
   const start = (wait: Wait): unknown =>
     outlastTrouble(run, wait, () => send(run, wait, signal, how), isRepeatable);
-  return { type: "request", name, mayBeRefund: run.hasSeenError, start, startLate: start };
+  return { type: "request", name, start, startLate: start };
 }
 
 /**
@@ -159,7 +159,6 @@ export function calling(
   return {
     type,
     name: `${agent}.${action}`,
-    mayBeRefund: type !== "read" && run.hasSeenError,
     request: () => (digest ??= digestOf(parts.codec.viewOfTuple(plain, "arguments"))),
     prepare,
     adopt(wait) {

@@ -51,8 +51,7 @@ export async function ordinaryCall(
   const open = new OpenCall(Number(isRepeat), parts.thread.later);
   const stop = (): void => open.stop();
   if (signal?.aborted) stop();
-  const isCancelling = run.history.isInterrupting && !run.history.isProtected(wait);
-  if (isCancelling && run.starter.resumesCall(wait)) open.interrupt();
+  if (run.history.isInterrupting && run.starter.resumesCall(wait)) open.interrupt();
   const isKeyed = !wasSent && run.storage.writesRows;
   const kept: KeptAskOptions = {
     onOpen: isKeyed ? undefined : (id) => custodyLog?.noteAsk(entry, id),
@@ -88,6 +87,8 @@ export async function ordinaryCall(
     if (!open.isStopped) throw error;
     entry.isUnchanged ||= error instanceof UndeliverableError;
     if (!entry.isUnchanged) throw error;
+    // Its agent remembers the cancellation under the call's key, so a replay needs another.
+    entry.stops = (entry.stops ?? 0) + 1;
     if (!open.isInterrupted) throw signal?.reason;
     wait.needsOutcome = false;
     return new Promise(() => {});

@@ -261,15 +261,15 @@ export function isCancellation(run: Run | undefined, error: unknown): boolean {
 }
 
 /**
- * Whether a failed run needs an operator, because the runtime has refused its code or a cancellation cut off its
- * compensation.
+ * Whether a failure needs an operator, because the runtime has refused a run's code or a cancellation has cut off a
+ * compensation. An ordinary action is then kept as a failed run too.
  */
 export function needsOperator(run: Run, error: unknown): boolean {
-  return run.isRun && (run.departure !== undefined || cutCompensation(run, error) !== undefined);
+  return (run.isRun && run.departure !== undefined) || cutCompensation(run, error) !== undefined;
 }
 
 /**
- * Detects an uncaught cancellation that rejected a step which began after a caught failure. That step may have been a
+ * Detects an uncaught cancellation that rejected a step or call which began after a caught failure. That may have been a
  * compensation, such as a refund. Returns the cancellation's entry followed by the rejected entries, or else undefined.
  */
 function cutCompensation(run: Run, error: unknown): Entry[] | undefined {
@@ -294,7 +294,7 @@ function cutCompensation(run: Run, error: unknown): Entry[] | undefined {
  */
 export function fateOf(run: Run, error: unknown, hasCaller: boolean): Fate {
   if (needsOperator(run, error)) return "dead letter";
-  if (isCancellation(run, error)) return "none";
+  if (!run.isRun || isCancellation(run, error)) return "none";
   const { idempotencyKey, parentRun, isOrdinaryCall } = fieldsOf(run.transaction.header);
   // The parent assumes that the child was cancelled cleanly, and would never learn that the child's compensation
   // failed.
@@ -384,7 +384,7 @@ function deadLetterRun(parts: LogParts, last: Transaction, run: Run, record: Run
   const letterOf = (args: unknown[]): Call => callOf(activation.name, header, record.action, args);
   // The dead letter shows the arguments only for the operator, so they may be left out. A replay uses the run's stored
   // ones.
-  const letter = letterOf(run.storage.arguments());
+  const letter = letterOf(run.storage.hasSecretArguments ? [] : run.storage.arguments());
   const fitting = fitsDeadLetter(parts.thread, letter) ? letter : letterOf([]);
   last.whenCommitted(() => deadLetterCall(parts.thread, activation.row, fitting));
 }
@@ -409,7 +409,7 @@ function undoCancellation(run: Run, [mark, ...rejected]: Entry[]): void {
 function failedCall({ thread }: LogParts, run: Run, error: unknown): RunCall | undefined {
   const isChild = fieldsOf(run.transaction.header).parentRun !== undefined;
   const fields = hasSeenState(run) ? fieldDigestsFor(run, run.tree.all) : run.stored?.call.fields;
-  if (!isChild && fields === undefined) return undefined;
+  if (run.isRun && !isChild && fields === undefined) return undefined;
   const reply = isChild && { errorReply: errorReply(error, thread.plan.maxPayloadBytes) };
   return { ...run.storage.call(), fields, ...reply };
 }

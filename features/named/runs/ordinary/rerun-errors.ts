@@ -36,3 +36,11 @@ export function lostHistoryError(action: string, agent: string): MeshError {
     `${CHECK}. Pass an idempotencyKey to make such a call continue`;
   return new MeshError("MESH_CALL_UNCERTAIN", text);
 }
+
+/** MESH_CALL_UNCERTAIN for the replay of an action whose compensation was cut off, and whose arguments or results are gone. */
+export function unkeptError(action: string, agent: string): MeshError {
+  const text =
+    `${action} of ${agent} cannot be replayed: it had no step or key, so its data lasted only until a restart or a move. ` +
+    "Undo the calls that `runs show` lists, and then cancel the run";
+  return new MeshError("MESH_CALL_UNCERTAIN", text);
+}

@@ -22,7 +22,7 @@ import {
 
 /**
  * The version of these rows. In a run of format 1, steps may change the transaction, as tools may. Format 3 adds the
- * status `ordinary`, `input`, `fields` and `reads`, and marks for what a step's result or error has lost.
+ * status `ordinary`, `input`, `sealed`, `fields` and `reads`, and marks for what a step's result or error has lost.
  */
 export const RUN_FORMAT = 3;
 /** Limits on the history of one run, which is read whole for a replay. */
@@ -147,6 +147,13 @@ export interface RunCall {
   readonly fields?: FieldDigests | undefined;
   readonly header: CallHeader | undefined;
   readonly originId: string;
+  /** If the action was an ordinary one: its `args`, `input` and `header`, encrypted. See `ordinary/sealed-calls.ts`. */
+  readonly sealed?: {
+    readonly keyId: string;
+    readonly nonce: Uint8Array;
+    readonly bytes: Uint8Array;
+    readonly tag: Uint8Array;
+  };
   /** The action's result. Set only when the run's status is `finished`. */
   readonly result?: unknown;
   /** Set only for a failed run that another run called: the error reply, kept in case that parent run asks again. */
