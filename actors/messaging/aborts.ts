@@ -23,12 +23,19 @@ const MAX_EXPECTED = 65_536;
 /** The reason for aborting an ask only if its turn has not begun. A turn that has begun continues undisturbed. */
 export class AskWithdrawal extends Error {}
 
+/** Aborts one ask as {@link Aborts.recall} does. */
+export type Recall = (manner: RecallManner) => void;
+
+type RecallManner = NonNullable<AbortRequest["manner"]>;
+
 /** The reason for aborting an ask whose sender still waits for its answer. */
 class AskRecall {
+  readonly manner: RecallManner;
   /** Called instead of an answer if the ask has not left its thread. */
   readonly onUnsent: () => void;
 
-  constructor(onUnsent: () => void) {
+  constructor(manner: RecallManner, onUnsent: () => void) {
+    this.manner = manner;
     this.onUnsent = onUnsent;
   }
 }
@@ -78,7 +85,7 @@ export class Aborts {
         sequence,
         createdMs,
         ...(reason instanceof AskWithdrawal && { manner: "withdrawal" }),
-        ...(reason instanceof AskRecall && { manner: "recall" }),
+        ...(reason instanceof AskRecall && { manner: reason.manner }),
       };
       if (view.thread !== 0 && view.placement[target] === view.thread)
         this.receive(asker, target, request);
@@ -96,11 +103,12 @@ export class Aborts {
     target: number,
     sequence: number,
     createdMs: number,
+    manner: RecallManner,
     reject: (error: Error) => void,
   ): void {
     const onUnsent = (): void =>
       reject(new UndeliverableError(addressIn(this.#parts.thread.view, target), RECALLED));
-    this.send(asker, target, sequence, createdMs, new AskRecall(onUnsent));
+    this.send(asker, target, sequence, createdMs, new AskRecall(manner, onUnsent));
   }
 
   /** The agent's side. Only the ask's own sender can abort it. */
@@ -144,7 +152,8 @@ export class Aborts {
     }
     const stash = cell?.extras?.stash ?? [];
     const stashed = stash.findIndex(isIt);
-    const isDropped = (each: number): boolean => isIt(each) && !named?.keepsAborted(agent, each);
+    const isDropped = (each: number): boolean =>
+      isIt(each) && !named?.keepsAborted(agent, each, manner === "withdrawal");
     const slot = stashed >= 0 ? stash.splice(stashed, 1)[0] : mailboxes.remove(agent, isDropped);
     if (slot === EMPTY) return false;
     this.#end(slot, manner);
@@ -153,18 +162,18 @@ export class Aborts {
 
   #end(slot: number, manner: Manner): void {
     const { deadLetterRouter } = this.#parts;
-    if (manner === "withdrawal") deadLetterRouter.discard(slot);
-    else if (manner === "recall") deadLetterRouter.refuseQuietly(slot, RECALLED);
-    else deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
+    if (manner === "abort") deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
+    else deadLetterRouter.refuseQuietly(slot, RECALLED);
   }
 
   /** Ends a message that has just arrived, or left the overflow, if it is an ask whose abort came first. Returns whether it did. */
   drop(slot: number): boolean {
     const { thread, hooks } = this.#parts;
     const key = this.#keyOf(slot);
-    const manner = this.#expected.get(key) ?? this.#older.get(key);
+    const manner = this.#mannerOf(key);
     if (manner === undefined) return false;
-    if (hooks.named?.keepsAborted(thread.view.custody.targetOf(slot), slot)) return false;
+    const target = thread.view.custody.targetOf(slot);
+    if (hooks.named?.keepsAborted(target, slot, manner === "withdrawal")) return false;
     this.#expected.delete(key);
     this.#older.delete(key);
     this.#end(slot, manner);
@@ -174,8 +183,12 @@ export class Aborts {
   /** Whether the message is an ask that was aborted, and that its agent has kept for a turn. */
   isAborted(slot: number): boolean {
     if (!this.isExpecting) return false;
-    const key = this.#keyOf(slot);
-    return this.#expected.has(key) || this.#older.has(key);
+    const manner = this.#mannerOf(this.#keyOf(slot));
+    return manner !== undefined && manner !== "withdrawal";
+  }
+
+  #mannerOf(key: string): Manner | undefined {
+    return this.#expected.get(key) ?? this.#older.get(key);
   }
 
   /** Empty unless the message is an ask. */

@@ -8,7 +8,7 @@ import { DEFAULT_PRIORITY } from "../sending/fast-sender.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import { checkAskOptions, deadlineAfter } from "../sending/send-options.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Aborts } from "./aborts.ts";
+import type { Aborts, Recall } from "./aborts.ts";
 import { confirmCycle, cycleError } from "./ask-cycles.ts";
 import { type CapabilityGuard, isEnclosing } from "./capability-guard.ts";
 import type { PendingAsks } from "./pending-asks.ts";
@@ -39,7 +39,7 @@ export interface KeptAskOptions extends AskOptions {
    * Called after the send. `recall` aborts the ask at its agent, but leaves it open: it then ends with its turn's
    * answer, or with UndeliverableError if no turn had begun. The other two identify the ask for `Aborts.recall`.
    */
-  readonly onSent?: (recall: () => void, sequence: number, createdMs: number) => void;
+  readonly onSent?: (recall: Recall, sequence: number, createdMs: number) => void;
 }
 
 /** The collaborators of {@link AskSender}. */
@@ -163,9 +163,9 @@ export class AskSender {
     target: number,
     sequence: number,
     createdMs: number,
-  ): () => void {
-    return () =>
-      this.#aborts.recall(asker, target, sequence, createdMs, (error) =>
+  ): Recall {
+    return (manner) =>
+      this.#aborts.recall(asker, target, sequence, createdMs, manner, (error) =>
         this.#asks.reject(id, error),
       );
   }

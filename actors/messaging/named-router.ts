@@ -23,13 +23,13 @@ export interface NamedRouter {
   prepareAtOnce(part: OperationPart, state: unknown): boolean;
   /** Called when the operation in `slot` has been put behind an open turn or another message of any row. */
   onBusy(row: number, slot: number): void;
-  /** Called when the ask of a row's open turn has been withdrawn. The turn continues, and its sender will ask again. */
+  /** Called when the ask of a row's open turn has been withdrawn. The turn continues, and its sender may ask again. */
   onSpared(row: number): void;
   /**
    * Called when the caller of a waiting ask has aborted it. Returns true if the ask must get its turn anyway, because it may
-   * already have had an effect.
+   * already have had an effect. If it `isWithdrawn`, what it has begun is not cancelled.
    */
-  keepsAborted(row: number, slot: number): boolean;
+  keepsAborted(row: number, slot: number, isWithdrawn: boolean): boolean;
   /** Called after the turn of any row has kept the thread for as long as `ms`. */
   onBlocked(row: number, ms: number): void;
   /** Called at each heartbeat: follows a step of the wall clock. */

@@ -17,7 +17,7 @@ export interface AbortRequest {
   readonly verb: "abort";
   readonly sequence: number;
   readonly createdMs: number;
-  /** `withdrawal`: a turn that has begun is not aborted. `recall`: an ask that has not begun is answered with a refusal. */
+  /** With either, an ask that has not begun is answered with a refusal. A `withdrawal` does not abort a turn that has begun. */
   readonly manner?: "withdrawal" | "recall";
 }
 

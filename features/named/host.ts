@@ -166,9 +166,9 @@ export class NamedHost implements NamedRouter {
     if (activation !== undefined) openRunOf(activation)?.storage.amend({ wasSuspended: true });
   }
 
-  keepsAborted(row: number, slot: number): boolean {
+  keepsAborted(row: number, slot: number, isWithdrawn: boolean): boolean {
     const activation = this.#directory.at(row);
-    return activation !== undefined && this.#parts.abortedAsks.keeps(activation, slot);
+    return activation !== undefined && this.#parts.abortedAsks.keeps(activation, slot, isWithdrawn);
   }
 
   onBlocked(row: number, ms: number): void {

@@ -59,11 +59,12 @@ const hotel = defineKind({
       };
       charge().catch(() => {});
     },
-    bookInStep: (ctx) => ctx.step("ask", () => ctx.sleep(2000)).then(() => ++ctx.state.booked),
     close: { interrupts: true, run() {} },
     look: { read: (ctx) => ctx.state.booked },
     full: () => refuse("FULL"),
-    rest: (ctx) => ctx.sleep(5000),
+    rest: (ctx, restMs = 5000) => ctx.sleep(restMs),
+    bookAfter: (ctx, delayMs) =>
+      ctx.step("ask", () => ctx.sleep(delayMs)).then(() => ++ctx.state.booked),
     booked: (ctx) => ctx.state.booked,
   },
 });
@@ -167,7 +168,7 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
 
       test.each([
         ["call", BOOKINGS.call],
-        ["call of a run", (ctx) => ctx.get(hotel, "h").bookInStep()],
+        ["call of a run", (ctx) => ctx.get(hotel, "h").bookAfter(2000)],
         ["task", BOOKINGS.task],
         ["idempotent task", (ctx) => ctx.delegate(hotel, { idempotent: true }).book()],
       ])("is kept as a failed run, whose replay finishes the %s", async (_, refund) => {
@@ -286,6 +287,48 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
     const book = (ctx) => ctx.get(hotel, "h", { signal: own.signal })[action]();
     const stop = () => own.abort({ code: "gave up" });
     expect(await stopped(book, stop, { isHotelBusy })).toEqual(expected);
+  });
+
+  test.each([
+    ["book", false, ["MESH_TIMEOUT", 100, 0]],
+    ["book", true, ["MESH_TIMEOUT", 100, 0]],
+    ["undo", false, ["MESH_TIMEOUT", 100, 0]],
+    ["insist", false, ["booked", 70, 1]],
+  ])("ends %s at the call's timeoutMs; busy: %s", async (action, isHotelBusy, expected) => {
+    const book = (ctx) => ctx.get(hotel, "h", { timeoutMs: 500 })[action]();
+    expect(await stopped(book, () => {}, { isHotelBusy })).toEqual(expected);
+  });
+
+  describe("with the default timeout", () => {
+    async function booking(takesMs, { busyMs = 0, during = () => {} } = {}) {
+      const book = (ctx) => ctx.get(hotel, "h").bookAfter(takesMs);
+      const { mesh, job, balance } = await start(trip(book), { kinds: { hotel }, workers: 3 });
+      await mesh.get("hotel", "h", { oneWay: true }).rest(busyMs);
+      CALLERS[caller](mesh).catch(() => {});
+      await mesh.advance(20_000);
+      await during(mesh);
+      await mesh.advance(takesMs + busyMs + 30_000);
+      const outcome = [await job.result(), await balance(), await mesh.get("hotel", "h").booked()];
+      return { mesh, outcome };
+    }
+
+    test.each([undefined, "hotel:h", "job:a"])(
+      "waits for a call that has begun; the worker of %s is replaced",
+      async (agent) => {
+        const during = (mesh) => agent && mesh.crashWorker(agent);
+        expect((await booking(55_000, { during })).outcome).toEqual(["booked", 70, 1]);
+      },
+    );
+
+    test("withdraws a call that has not begun", async () => {
+      expect((await booking(1000, { busyMs: 45_000 })).outcome).toEqual(["MESH_TIMEOUT", 100, 0]);
+    });
+
+    test("gives up on a very long call without a refund, and reports that", async () => {
+      const { mesh, outcome } = await booking(3_600_000);
+      expect(outcome).toEqual(["none", 70, 1]);
+      expect(JSON.stringify(await mesh.incidents())).toContain("has given up after 630000 ms");
+    });
   });
 });
 

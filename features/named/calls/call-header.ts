@@ -39,7 +39,7 @@ export interface HeaderFields extends CallOrigin {
   readonly signalRun?: string;
   /** The id of the parent run that awaits this call, or that asks about its child run: see `runs/child-protocol.ts`. */
   readonly parentRun?: string;
-  /** The timeout of the parent run's call, ms. The child's own deadline does not shorten it. */
+  /** The timeout of the calling action's call, ms. The called action's own deadline does not shorten it. */
   readonly timeoutMs?: number;
   /**
    * The parent run is resending a call that got no answer. A child run that has failed then returns its error instead

@@ -129,7 +129,7 @@ export class ActionOutcomes {
   /** Until when the turn's caller waits, ms of the mesh clock; 0 without a caller. */
   #awaitedUntilMs({ cell, header }: Transaction): number {
     const { view, context } = this.#thread;
-    // A call made by a run carries its timeout in the header, because its message has no deadline.
+    // An action's awaited call carries its timeout in the header, because its message outlasts that.
     if (typeof header === "object" && header.timeoutMs !== undefined)
       return context.nowMs + header.timeoutMs;
     const untilMs = deadlineOf(view, cell.slot);

@@ -76,7 +76,8 @@ export function childTask(parts: Parts, run: Run, call: GroupCall, plain: Operat
     const target = coordinatorOfName(parts.thread.view.topology, agent);
     const message = callOf(agent, caller, action, args);
     const { signal, priority, beginMs } = options;
-    const own = { ...defined({ signal, priority }), timeoutMs: timeoutMs ?? beginMs };
+    const limit = { timeoutMs: timeoutMs ?? beginMs, hasOwnTimeout: timeoutMs !== undefined };
+    const own = { ...defined({ signal, priority }), ...limit };
     return wait.outcomeFor(await ordinaryCall(parts, run, wait, target, message, own));
   }
 

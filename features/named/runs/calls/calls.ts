@@ -1,6 +1,5 @@
 /** An action's awaited calls of other agents. */
 
-import type { AskOptions } from "../../../../base/api/actor/context.ts";
 import type { Answer } from "../../../../base/api/actor/result.ts";
 import { argumentsOf, type Call } from "../../../../base/api/named/call.ts";
 import { kindOfName } from "../../../../base/api/named/name.ts";
@@ -13,7 +12,7 @@ import type { Operation, Wait } from "../operation.ts";
 import type { Run, RunParts } from "../run.ts";
 import { digestOf, type Entry } from "../stored/records.ts";
 import { ChildCall, type ChildOptions } from "./child-call.ts";
-import { ordinaryCall, replyIn } from "./ordinary-call.ts";
+import { type CallSettings, ordinaryCall, replyIn } from "./ordinary-call.ts";
 import { isServiceKind, RequestKeys } from "./service-requests.ts";
 import { outlastTrouble } from "./trouble-retries.ts";
 
@@ -25,9 +24,6 @@ const UNCERTAIN_RETRIES = 3;
  * is kept.
  */
 type Send<T> = (signal: AbortSignal | undefined, key: string | undefined, wait: Wait) => Promise<T>;
-
-/** The options of a handle's call. `hasOwnTimeout` is false if `timeoutMs` is the default. */
-export type CallSettings = AskOptions & { readonly hasOwnTimeout?: boolean };
 
 /**
  * Sends a request that is not a child call (see `child-protocol.ts`). The action's default deadline is postponed while

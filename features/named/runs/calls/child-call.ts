@@ -11,6 +11,7 @@ import type { Run } from "../run.ts";
 import { idleUntil } from "../sleeps.ts";
 import type { ChildRef, Entry } from "../stored/records.ts";
 import { isChildTrouble } from "../trouble.ts";
+import { notBegunError, notFinishedError } from "./call-timeouts.ts";
 import { backOff } from "./trouble-retries.ts";
 
 /** Minimum time for which an agent keeps the result of a keyed call that changed the agent, ms. */
@@ -110,13 +111,7 @@ export class ChildCall {
 
   #stopReason(): unknown {
     const { signal, timeoutMs } = this.#options;
-    const { agent, action } = this.#child;
-    if (signal?.aborted) return signal.reason;
-    const limit = timeoutMs === undefined ? "in time" : `within ${timeoutMs} ms (timeoutMs)`;
-    return new MeshError(
-      "MESH_TIMEOUT",
-      `${agent} did not finish ${action} ${limit}, and was cancelled`,
-    );
+    return signal?.aborted ? signal.reason : notFinishedError(this.#child, timeoutMs);
   }
 
   #checked(reply: unknown): unknown {
@@ -269,14 +264,9 @@ export class ChildCall {
   }
 
   #notBegun(reason: string | undefined): MeshError {
-    const { agent, action } = this.#child;
     this.#abort.abort();
     this.#entry.isUnchanged = true;
-    const why =
-      reason ??
-      `${agent} is busy, is itself waiting for this run, or finds no room (see maxActive)`;
-    const text = `${agent} did not begin ${action} within ${this.#options.beginMs} ms, so the call was withdrawn; ${why}`;
-    return new MeshError("MESH_TIMEOUT", text);
+    return notBegunError(this.#child, this.#options.beginMs, reason);
   }
 
   async #within(delayMs: number, work: Promise<unknown>): Promise<unknown> {

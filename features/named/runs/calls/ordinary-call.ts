@@ -26,21 +26,29 @@ import type { Wait } from "../operation.ts";
 import { OpenCall } from "../ordinary/open-call.ts";
 import type { Run, RunParts } from "../run.ts";
 import type { Entry } from "../stored/records.ts";
+import { notBegunError, notFinishedError } from "./call-timeouts.ts";
 import { outlastTrouble } from "./trouble-retries.ts";
+
+/** How long an action waits for the outcome of a call after that call's timeout, ms. It exceeds an action's default deadline. */
+const OUTCOME_WAIT_MS = 600_000;
+
+/** The options of a handle's call. `hasOwnTimeout` is false if `timeoutMs` is the default. */
+export type CallSettings = AskOptions & { readonly hasOwnTimeout?: boolean };
 
 /**
  * Sends the call so that it takes effect once, also if its action runs again. Resolves with the agent's reply, also if
  * the call has finished before it could be stopped. Rejects with the agent's error, as `ctx.ask` does, or with
- * MESH_CALL_UNCERTAIN.
+ * MESH_CALL_UNCERTAIN. As for a child, the default timeout covers only the wait for the call to begin.
  */
 export async function ordinaryCall(
   parts: RunParts,
   run: Run,
   wait: Wait,
   target: number,
-  call: Call,
-  { signal, timeoutMs = CALL_TIMEOUT_MS, priority = DEFAULT_PRIORITY }: AskOptions,
+  given: Call,
+  { signal, timeoutMs = CALL_TIMEOUT_MS, hasOwnTimeout, priority = DEFAULT_PRIORITY }: CallSettings,
 ): Promise<unknown> {
+  const call = withFields(given, { timeoutMs });
   const { transaction, ordinaryCalls } = run;
   const { custodyLog } = run.storage;
   const { cell } = transaction;
@@ -49,9 +57,18 @@ export async function ordinaryCall(
   const isRepeat = run.starter.mayHaveSent(entry);
   if (!isRepeat) signal?.throwIfAborted();
   const open = new OpenCall(Number(isRepeat), parts.thread.later);
-  const stop = (): void => open.stop();
+  const stop = (): void => open.stop(signal?.reason);
   if (signal?.aborted) stop();
   if (run.history.isInterrupting && run.starter.resumesCall(wait)) open.interrupt();
+  const onTimeout = (): void => {
+    if (!wait.history.isRecording(wait)) return;
+    const called = { agent: agentOf(call), action: actionOf(withoutHeader(call)) as string };
+    if (hasOwnTimeout) open.stop(notFinishedError(called, timeoutMs));
+    else open.withdraw(notBegunError(called, timeoutMs));
+  };
+  const isTimed = wait.history.isRecording(wait) && timeoutMs > 0 && Number.isFinite(timeoutMs);
+  const cancelTimer = isTimed ? run.later(timeoutMs, onTimeout) : undefined;
+  const answerMs = isTimed ? timeoutMs + OUTCOME_WAIT_MS : timeoutMs;
   const isKeyed = !wasSent && run.storage.writesRows;
   const kept: KeptAskOptions = {
     onOpen: isKeyed ? undefined : (id) => custodyLog?.noteAsk(entry, id),
@@ -59,7 +76,7 @@ export async function ordinaryCall(
       if (!isKeyed) custodyLog?.noteSent(entry, sequence, createdMs);
       open.onSent(recall);
     },
-    timeoutMs,
+    timeoutMs: answerMs,
     priority,
   };
   signal?.addEventListener("abort", stop, { once: true });
@@ -71,7 +88,7 @@ export async function ordinaryCall(
     if (isKeyed) reply = keyedCall(parts, run, wait, open, target, call, kept);
     else {
       const answer = await (wasSent
-        ? custodyLog.answerTo(entry, cell, target, timeoutMs, (recall) => open.onResumed(recall))
+        ? custodyLog.answerTo(entry, cell, target, answerMs, (recall) => open.onResumed(recall))
         : parts.largeArguments.ask(cell, target, call, kept));
       reply = replyIn(parts, wait, target, call, answer);
       if (reply instanceof Promise) reply = reply.catch((error) => failIfLost(run, entry, error));
@@ -80,25 +97,44 @@ export async function ordinaryCall(
     if (!open.isStopped || Object(reply).wasCancelled !== true) return reply;
     // As for a child: an action that has caught the cancellation has undone its work, whatever it returns.
     entry.isUnchanged = true;
-    throw signal?.reason;
+    throw open.reason;
   } catch (thrown) {
     // During a stop, the handle reports a refusal as MESH_STOPPED.
     const error = open.isRepeated && !run.isMeshStopping ? errorOfRepeat(thrown) : thrown;
-    if (!open.isStopped) throw error;
-    entry.isUnchanged ||= error instanceof UndeliverableError;
+    if (isUnanswered(run, wait, error)) throw giveUp(parts, run, entry, answerMs);
+    const hasNotBegun = error instanceof UndeliverableError && entry.isUnchanged === undefined;
+    if (!open.isStopped && !(open.isWithdrawn && hasNotBegun)) throw error;
+    entry.isUnchanged ||= hasNotBegun;
     if (!entry.isUnchanged) throw error;
     // Its agent remembers the cancellation under the call's key, so a replay needs another.
     entry.stops = (entry.stops ?? 0) + 1;
-    if (!open.isInterrupted) throw signal?.reason;
+    if (!open.isInterrupted) throw open.reason;
     wait.needsOutcome = false;
     return new Promise(() => {});
   } finally {
     signal?.removeEventListener("abort", stop);
     ordinaryCalls.delete(open);
+    cancelTimer?.();
     open.close();
     transaction.endWait();
     if (open.isInterrupted) run.continueSoon();
   }
+}
+
+/** Whether `error` is the timeout of the ask itself, while the action still waits. */
+function isUnanswered(run: Run, wait: Wait, error: unknown): boolean {
+  if (Object(error).code !== "MESH_TIMEOUT" || wait.entry?.isUnchanged !== undefined) return false;
+  return wait.history.isRecording(wait) && !run.isMeshStopping;
+}
+
+/** Ends the action past any `catch`, which would undo what came before a call that may still succeed. */
+function giveUp({ thread }: RunParts, run: Run, { name }: Entry, waitedMs: number): MeshError {
+  const problem = `has given up after ${waitedMs} ms without an answer to its call ${JSON.stringify(name)}, which may still take effect. To wait longer, give that call a timeoutMs, or call this action with an idempotencyKey`;
+  const error = run.refuse("MESH_CALL_UNCERTAIN", problem);
+  // Its own caller has usually stopped waiting.
+  const { row } = run.transaction.activation;
+  thread.supervisor.reportIncident({ agent: row, text: error.message, decision: "abort" });
+  return error;
 }
 
 /** A `catch` would take a call whose large result is lost for one that has failed, and undo what came before it. */

@@ -3,6 +3,7 @@
  * and nothing reaches the disk: the successor gets the answers to the very asks that its predecessor has sent.
  */
 import type { AgentCell } from "../../../../actors/cell/cell.ts";
+import type { Recall } from "../../../../actors/messaging/aborts.ts";
 import type { SentAnswer } from "../../../../actors/messaging/reply-router.ts";
 import { deadlineAfter } from "../../../../actors/sending/send-options.ts";
 import type { Answer } from "../../../../base/api/actor/result.ts";
@@ -149,7 +150,7 @@ export class CustodyLog {
     { self }: AgentCell,
     target: number,
     timeoutMs: number,
-    onOpen: (recall: () => void) => void,
+    onOpen: (recall: Recall) => void,
   ): Promise<Answer> {
     const { thread, codec } = this.#parts;
     const { replyRouter, context, aborts, view } = thread;
@@ -169,7 +170,7 @@ export class CustodyLog {
     } else {
       const [sequence, createdMs] = new Float64Array(noteIn(view.custody, ask.slot).bytes.buffer);
       const refuse = (error: Error): void => void replyRouter.asks.reject(id, error);
-      onOpen(() => aborts.recall(self, target, sequence, createdMs, refuse));
+      onOpen((manner) => aborts.recall(self, target, sequence, createdMs, manner, refuse));
     }
     return promise;
   }

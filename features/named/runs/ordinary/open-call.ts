@@ -1,3 +1,4 @@
+import type { Recall } from "../../../../actors/messaging/aborts.ts";
 import type { Scheduler } from "../../../../base/platform/scheduler.ts";
 
 /** A recall is repeated at this interval, ms, because it is lost if its agent's worker is replaced or its agent moves. */
@@ -8,7 +9,11 @@ export class OpenCall {
   /** Whether the action's cancellation has stopped it, and so will reject its `await`. */
   isInterrupted = false;
   isStopped = false;
-  #recall: (() => void) | undefined;
+  /** Whether {@link withdraw} was called. */
+  isWithdrawn = false;
+  /** The error for the action if the call, once stopped or withdrawn, ends without an effect. */
+  reason: unknown;
+  #recall: Recall | undefined;
   #copies: number;
   #cancelTimer: (() => void) | undefined;
   readonly #later: Scheduler;
@@ -25,20 +30,31 @@ export class OpenCall {
   }
 
   /** Notes a copy of the call. One without `recall` is left to arrive. */
-  onSent(recall: (() => void) | undefined): void {
+  onSent(recall: Recall | undefined): void {
     this.#copies++;
     this.onResumed(recall);
   }
 
   /** Notes how to recall the copy that the action now waits for. */
-  onResumed(recall: (() => void) | undefined): void {
+  onResumed(recall: Recall | undefined): void {
     this.#recall = recall;
-    if (this.isStopped) this.#recall?.();
+    if (this.isStopped) this.#recall?.("recall");
   }
 
-  stop(): void {
-    if (!this.isStopped) this.#keepRecalling();
+  /** Takes the call back if it has not begun. A repeated call is left alone, because its earlier copy may have begun. */
+  withdraw(reason: unknown): void {
+    if (this.isStopped || this.isRepeated) return;
+    this.isWithdrawn = true;
+    this.reason = reason;
+    this.#recall?.("withdrawal");
+  }
+
+  /** Takes the call back, or cancels it if it has begun. */
+  stop(reason?: unknown): void {
+    if (this.isStopped) return;
     this.isStopped = true;
+    this.reason = reason;
+    this.#keepRecalling();
   }
 
   /** Call this when the call has ended. */
@@ -48,7 +64,7 @@ export class OpenCall {
 
   #keepRecalling(): void {
     this.#cancelTimer = this.#later(RECALL_AGAIN_MS, () => this.#keepRecalling());
-    this.#recall?.();
+    this.#recall?.("recall");
   }
 
   interrupt(): void {

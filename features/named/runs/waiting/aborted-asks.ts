@@ -29,17 +29,22 @@ export class AbortedAsks {
 
   /**
    * Called when the caller has aborted the waiting call in `slot`. Returns whether the call must get its turn. If it is
-   * a copy of the open run's own call, as a client sends after a restart, the run is cancelled.
+   * a copy of the open run's own call, as a client sends after a restart, the run is cancelled, unless the call `isWithdrawn`.
    */
-  keeps(activation: Activation, slot: number): boolean {
+  keeps(activation: Activation, slot: number, isWithdrawn: boolean): boolean {
     if (this.#interrupts.hasHit(activation, slot)) return true;
     const call = readCall(this.#thread, slot);
     // A parent run cancels its child with a request.
     if (call === undefined || fieldsOf(headerOf(call.message)).parentRun !== undefined)
       return false;
     const run = openRunOf(activation);
-    if (run !== undefined && call.origin === originOfCall(run.transaction, run.transaction.action))
+    if (
+      run !== undefined &&
+      call.origin === originOfCall(run.transaction, run.transaction.action)
+    ) {
+      if (isWithdrawn) return true;
       run.cancellation.cancel();
+    }
     return this.#mayHaveHistory(activation, slot, call);
   }
 
