@@ -65,6 +65,8 @@ const hotel = defineKind({
     rest: (ctx, restMs = 5000) => ctx.sleep(restMs),
     bookAfter: (ctx, delayMs) =>
       ctx.step("ask", () => ctx.sleep(delayMs)).then(() => ++ctx.state.booked),
+    bookElsewhere: (ctx, delayMs) => ctx.get(hotel, "other").bookAfter(delayMs),
+    undoSlowly: (ctx) => ctx.sleep(2000).catch(() => ctx.sleep(1000)),
     booked: (ctx) => ctx.state.booked,
   },
 });
@@ -158,7 +160,8 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
         STOPS[way](mesh, abort);
         await mesh.advance(10_000);
         const [run] = await started.runs();
-        expect([run.status, await started.balance()]).toEqual(["failed", 70]);
+        expect(run).toMatchObject({ status: "failed", error: expect.stringContaining("a refund") });
+        expect(await started.balance()).toBe(70);
         const replay = async () => {
           await mesh.named.runs.replay("job:a", run.id);
           await mesh.advance(10_000);
@@ -191,6 +194,23 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
         expect(letters).toMatchObject([{ run: run.id }]);
         expect(JSON.stringify(letters)).not.toContain(PASSWORD);
         expect((await mesh.named.runs.show("job:a", run.id)).args).toBe("[encrypted]");
+      });
+
+      test("passes them on in its replay to no run, which would store them", async () => {
+        const { mesh, run } = await cutOff(BOOKINGS.call);
+        await mesh.named.runs.replay("job:a", run.id);
+        await mesh.advance(1000);
+        const open = await mesh.named.runs.list({ status: "open" });
+        expect(open.map(({ agent }) => agent)).toEqual(["job:a"]);
+      });
+
+      test("stays failed if the called agent remembers the cancellation", async () => {
+        const refund = (ctx) => ctx.get(hotel, "h", { idempotencyKey: "k" }).book();
+        const { mesh, replay } = await cutOff(refund);
+        await replay();
+        await replay();
+        expect(await mesh.named.runs.list({ agent: "job" })).toMatchObject([{ status: "failed" }]);
+        expect(await mesh.deadLetters.list()).toHaveLength(1);
       });
 
       test("refuses its replay after a restart, and stays until it is cancelled", async () => {
@@ -299,6 +319,57 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
     expect(await stopped(book, () => {}, { isHotelBusy })).toEqual(expected);
   });
 
+  test.each([
+    ["timeoutMs", { timeoutMs: 500 }],
+    ["signal", {}],
+  ])("knows in a rerun that its %s has stopped a call", async (limit, options) => {
+    let own = new AbortController();
+    const book = (ctx) => {
+      own = new AbortController();
+      return ctx.get(hotel, "h", { ...options, signal: own.signal }).undoSlowly();
+    };
+    const { mesh, job, balance } = await start(trip(book), { kinds: { hotel }, workers: 3 });
+    void CALLERS[caller](mesh);
+    await mesh.advance(500);
+    if (limit === "signal") own.abort();
+    await mesh.advance(400);
+    await mesh.crashWorker("job:a");
+    await mesh.advance(10_000);
+    expect([await job.result(), await balance()]).toEqual(["MESH_TIMEOUT", 100]);
+  });
+
+  test("cancels its call at its kind's deadline, and compensates", async () => {
+    const book = (ctx) => ctx.get(hotel, "h").bookAfter(100_000);
+    const definition = { deadlineMs: 60_000 };
+    const { mesh, job, balance } = await start(trip(book), { kinds: { hotel }, definition });
+    CALLERS[caller](mesh).catch(() => {});
+    await mesh.advance(200_000);
+    const outcome = [await job.result(), await balance(), await mesh.get("hotel", "h").booked()];
+    expect(outcome).toEqual(["MESH_DEADLINE", 100, 0]);
+  });
+
+  test("refunds nothing if an action that it calls gives up", async () => {
+    const book = (ctx) => ctx.get(hotel, "h", { timeoutMs: 7_200_000 }).bookElsewhere(3_600_000);
+    const { mesh, balance } = await start(trip(book), { kinds: { hotel } });
+    CALLERS[caller](mesh).catch(() => {});
+    await mesh.advance(3_700_000);
+    expect([await balance(), await mesh.get("hotel", "other").booked()]).toEqual([70, 1]);
+  });
+
+  test("runs no catch if a stop suspends the run that it calls", async () => {
+    const caught = [];
+    const book = (ctx) =>
+      ctx
+        .get(hotel, "h")
+        .reserve()
+        .catch((error) => caught.push(error));
+    const { mesh } = await start(book, { kinds: { hotel } });
+    const outcome = CALLERS[caller](mesh).catch((error) => error.code);
+    await mesh.advance(500);
+    await mesh.stop();
+    expect([await outcome, caught]).toEqual(["MESH_STOPPED", []]);
+  });
+
   describe("with the default timeout", () => {
     async function booking(takesMs, { busyMs = 0, during = () => {} } = {}) {
       const book = (ctx) => ctx.get(hotel, "h").bookAfter(takesMs);
@@ -320,15 +391,21 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
       },
     );
 
-    test("withdraws a call that has not begun", async () => {
-      expect((await booking(1000, { busyMs: 45_000 })).outcome).toEqual(["MESH_TIMEOUT", 100, 0]);
+    const replaceIf = (isReplaced) => (mesh) => isReplaced && mesh.crashWorker("job:a");
+
+    test.each([false, true])("withdraws a call that has not begun; rerun: %s", async (isRerun) => {
+      const { outcome } = await booking(1000, { busyMs: 59_000, during: replaceIf(isRerun) });
+      expect(outcome).toEqual(["MESH_TIMEOUT", 100, 0]);
     });
 
-    test("gives up on a very long call without a refund, and reports that", async () => {
-      const { mesh, outcome } = await booking(3_600_000);
-      expect(outcome).toEqual(["none", 70, 1]);
-      expect(JSON.stringify(await mesh.incidents())).toContain("has given up after 630000 ms");
-    });
+    test.each([false, true])(
+      "gives up on an hour's call, without a refund; rerun: %s",
+      async (isRerun) => {
+        const { mesh, outcome } = await booking(3_600_000, { during: replaceIf(isRerun) });
+        expect(outcome).toEqual(["none", 70, 1]);
+        expect(JSON.stringify(await mesh.incidents())).toContain("has got no outcome of its call");
+      },
+    );
   });
 });
 

@@ -40,3 +40,14 @@ test("the resent call of an ordinary action does not repeat its awaited call", a
   expect(await resend("hunter2-secret")).toBe(14);
   expect(await mesh.get("account", "a").add(0)).toBe(14);
 });
+
+test("a run whose arguments an earlier start has encrypted is shown, and is not replayed", async () => {
+  const kinds = fixturePath("sealed-run/kinds.mjs");
+  await using mesh = await startNamed({ kinds, dataDir: copyOfData("sealed-run"), workers: 1 });
+  const [{ id, run }] = await mesh.deadLetters.list();
+  const { args, history } = await mesh.named.runs.show("trip:a", run);
+  expect([args, history[0].name]).toEqual(["[encrypted]", "account:a.debit"]);
+  await mesh.deadLetters.replay(id);
+  await errorOf(mesh, "trip:a").toMatch(/cannot be replayed/);
+  expect(await mesh.get("account", "a").cents()).toBe(70);
+});

@@ -46,6 +46,8 @@ export interface ErrorReply {
   readonly refusal?: SentRefusal;
   /** The caller's own node has made this reply, because the agent's node was lost before it answered. */
   readonly isNodeLost?: true;
+  /** The call may still take effect, or has had part of it. */
+  readonly isUndecided?: true;
   /** Set if the error is the call's own timeout, which its agent has foreseen and explained: that timeout, ms. */
   readonly timeoutMs?: number;
 }

@@ -19,7 +19,7 @@ export interface CallOptions {
    * The call rejects with MESH_TIMEOUT after this time, ms; its action may still have run. Default 30,000, or at least
    * 600,000 in a mesh with `llm`. For a stream it applies to each value.
    *
-   * For a call that a workflow awaits, the default covers only the wait for the called action to begin. An explicit
+   * For a call that an action awaits, the default covers only the wait for the called action to begin. An explicit
    * timeout also cancels that action (docs/workflows.md).
    */
   readonly timeoutMs?: number;

@@ -39,7 +39,7 @@ export const runsCommand: MeshCommand = meshCommand({
   help: "List the workflows that are open, retrying or failed, or show, cancel or replay one.",
   details:
     "The id may be left out if the agent has one run. A cancelled run gets MESH_CANCELLED, and can compensate. " +
-    "A second cancel interrupts it again if it is still open, and deletes it if it has failed. A replay skips what is final in the history.",
+    "If it was cancelled before, by anyone, cancel interrupts it again if it is open, and deletes it if it has failed. A replay skips what is final in the history.",
   parameters: {
     action: choiceArgument(ACTIONS, "list (default), show, cancel or replay"),
     agent: addressArgument(

@@ -5,6 +5,7 @@ import { MeshError } from "../../../base/api/actor/errors.ts";
 import { isRefusal, reasonOf } from "../../../base/api/actor/refusal.ts";
 import type { ErrorReply, EventPlace } from "../../../base/api/named/call.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
+import { isUndecided } from "./undecided-errors.ts";
 
 /** Default timeout of a call, and the time limit of a read that runs during another action, ms. */
 export const CALL_TIMEOUT_MS = 30_000;
@@ -100,7 +101,8 @@ export function resultReply(result: unknown, place?: EventPlace): unknown {
 export function errorReply(thrown: unknown, maxBytes: number): ErrorReply {
   const room = (maxBytes - 64) / (isRefusal(thrown) ? 2 : 1);
   const error = JSON.stringify(describeError(thrown, Math.min(MAX_ERROR_BYTES, room)));
-  return isRefusal(thrown) ? { error, refusal: reasonOf(thrown, room) } : { error };
+  if (isRefusal(thrown)) return { error, refusal: reasonOf(thrown, room) };
+  return isUndecided(thrown) ? { error, isUndecided: true } : { error };
 }
 
 /** Rewrites a runtime error's message to begin with the agent's name instead of the address of its row or sector. */

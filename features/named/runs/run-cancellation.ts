@@ -28,8 +28,13 @@ export class RunCancellation {
     return this.isCancelled && this.#deliveredCancellations > 0;
   }
 
+  /** Whether the last cancellation was taken back, so that a replay can finish the compensation that it had cut off. */
+  get isUndone(): boolean {
+    const mark = this.#run.history.entries.findLast(isMark);
+    return mark !== undefined && mark.order === undefined;
+  }
+
   get #deliveredCancellations(): number {
-    const isMark = ({ type, seen }: Entry): boolean => type === "cancel" && seen !== undefined;
     return this.#run.history.entries.filter(isMark).length;
   }
 
@@ -80,4 +85,8 @@ export class RunCancellation {
     const { action, activation } = this.#run.transaction;
     return new MeshError("MESH_CANCELLED", `${action} of ${activation.name} was cancelled`);
   }
+}
+
+function isMark({ type, seen }: Entry): boolean {
+  return type === "cancel" && seen !== undefined;
 }

@@ -180,10 +180,11 @@ export class RunStorage {
     if (this.#log !== undefined) return this.#log;
     const { originId } = run.transaction;
     const call = run.isRun ? this.call() : { args: [], header: undefined, originId };
-    const startedMs = run.wallMs();
+    const nowMs = run.wallMs();
+    const startedMs = run.isRun ? nowMs : (run.history.entries[0]?.startedMs ?? nowMs);
     const first = { id: run.id, args: call.args, startedMs };
     const record = firstRecord(this.#parts, run.transaction, first);
-    const log = this.#setLog(run.isRun ? record : ordinaryRecord(record, startedMs), call);
+    const log = this.#setLog(run.isRun ? record : ordinaryRecord(record, nowMs), call);
     for (const entry of run.tree.all) log.touch(entry);
     return log;
   }
@@ -196,7 +197,7 @@ export class RunStorage {
     return this.#log;
   }
 
-  /** Whether the arguments are those of an ordinary action, which nothing may store in the clear. */
+  /** Whether the arguments are those of an ordinary action, which nothing may store in the clear. Its calls are then no children. */
   get hasSecretArguments(): boolean {
     return !this.#run.isRun || this.#run.stored?.call.sealed !== undefined;
   }

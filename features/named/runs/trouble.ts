@@ -1,4 +1,5 @@
 /** Codes of temporary errors of the runtime ("trouble"). A run retries after these, and its action never sees them. */
+import { isUndecided } from "../calls/undecided-errors.ts";
 
 /** What this file needs of a `Run`. */
 interface TroubledRun {
@@ -28,5 +29,7 @@ export function isTrouble(run: TroubledRun, error: unknown): boolean {
  * MESH_CALL_UNCERTAIN, because the agent's next node knows whether the call ran.
  */
 export function isChildTrouble(run: TroubledRun, error: unknown): boolean {
-  return isTrouble(run, error) || Object(error).code === "MESH_CALL_UNCERTAIN";
+  return (
+    isTrouble(run, error) || (Object(error).code === "MESH_CALL_UNCERTAIN" && !isUndecided(error))
+  );
 }

@@ -8,7 +8,7 @@ import type { Transaction } from "../transaction.ts";
 
 /** Time that an action gets to end after its signal has aborted, ms. */
 export const GRACE_MS = 2000;
-/** Time that a run gets instead of `GRACE_MS`, while it awaits steps or calls that may be compensating, ms. */
+/** Time that an action with a history gets instead of `GRACE_MS`, while it awaits steps or calls that may be compensating, ms. */
 const COMPENSATION_MS = 300_000;
 
 /**
@@ -97,11 +97,11 @@ export class ActionDeadline implements TimerTarget {
     }
   }
 
-  /** Whether the action is a run that, after its deadline, still awaits steps or calls that may undo its work. */
+  /** Whether the action has a history and, after its deadline, still awaits steps or calls that may undo its work. */
   #isCompensating(nowMs: number): boolean {
     const run = this.#transaction.run as Run | undefined;
     return (
-      run?.isRun === true && run.history.isWaiting && nowMs < this.#abortedMs + COMPENSATION_MS
+      run?.isKept === true && run.history.isWaiting && nowMs < this.#abortedMs + COMPENSATION_MS
     );
   }
 
@@ -131,7 +131,7 @@ export class ActionDeadline implements TimerTarget {
     this.#report(error.message, "abort");
     this.#awaitEnd(error, nowMs);
     const run = this.#transaction.run as Run | undefined;
-    if (run?.isRun) run.history.interrupt(error, false);
+    if (run?.isKept) run.history.interrupt(error, false);
     else {
       // Reading `cell.signal` creates the signal, so that an action which first reads it later finds it aborted.
       if (!cell.signal.aborted) cell.more.controller?.abort(error);

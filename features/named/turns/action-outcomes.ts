@@ -18,6 +18,7 @@ import { isAwaited } from "../caller-ties.ts";
 import { fieldsOf } from "../calls/call-header.ts";
 import { errorReply, resultReply } from "../calls/calls.ts";
 import type { LargeResults } from "../calls/large-results.ts";
+import { undecided } from "../calls/undecided-errors.ts";
 import type { KindEntry } from "../catalog.ts";
 import { isOutage } from "../events/notices.ts";
 import type { MemoryBudget } from "../loading/memory-budget.ts";
@@ -161,7 +162,7 @@ export class ActionOutcomes {
     if (fieldsOf(header).parentRun !== undefined) return ready(statusOfOpen({ wakeMs }));
     const text = `${activation.name} did not finish ${action} within timeoutMs; its run continues`;
     const error = isMeshStopping ? new MeshStoppedError() : new MeshError("MESH_TIMEOUT", text);
-    return this.errorOutcome(cell, error);
+    return this.errorOutcome(cell, undecided(error));
   }
 
   /**

@@ -46,7 +46,7 @@ export function allRequest(parts: Parts, run: Run, call: GroupCall, name: string
   let nodeRepeats = run.hasNodes && (options.at ?? "now") === "now" ? NODE_REPEATS : 0;
 
   function send(changes: Changes, own: AllOptions): Promise<unknown> {
-    const isOrdinaryCall = changes.key !== undefined && !run.isRun;
+    const isOrdinaryCall = changes.key !== undefined && run.storage.hasSecretArguments;
     const request = { ...call, ...changes, isOrdinaryCall, options: own };
     return callMain(parts.callMain, parts.newId(), request);
   }

@@ -344,8 +344,10 @@ export class RunTurns {
     if (actionOf(message) === CANCEL) run.cancellation.cancelByCommand(cancelNumber);
     const args = record.status === "ordinary" ? argumentsOf(message) : call.args;
     const again = callOf(name, undefined, record.action, args);
-    if (unsealed === undefined || record.isIncomplete)
-      return this.#steps.reject(transaction, again, run.fail(unkeptError(record.action, name)));
+    if (unsealed === undefined || record.isIncomplete) {
+      const error = (record.isIncomplete ? lostHistoryError : unkeptError)(record.action, name);
+      return this.#steps.reject(transaction, again, run.fail(error));
+    }
     return this.#steps.runAgain(transaction, again, scheduled === undefined ? again : [name]);
   }
 }

@@ -75,10 +75,7 @@ export function childTask(parts: Parts, run: Run, call: GroupCall, plain: Operat
   async function callAssigned(wait: Wait, agent: string): Promise<unknown> {
     const target = coordinatorOfName(parts.thread.view.topology, agent);
     const message = callOf(agent, caller, action, args);
-    const { signal, priority, beginMs } = options;
-    const limit = { timeoutMs: timeoutMs ?? beginMs, hasOwnTimeout: timeoutMs !== undefined };
-    const own = { ...defined({ signal, priority }), ...limit };
-    return wait.outcomeFor(await ordinaryCall(parts, run, wait, target, message, own));
+    return wait.outcomeFor(await ordinaryCall(parts, run, wait, target, message, options));
   }
 
   async function start(wait: Wait): Promise<unknown> {
@@ -90,8 +87,8 @@ export function childTask(parts: Parts, run: Run, call: GroupCall, plain: Operat
     let end = ABANDONED;
     try {
       if (wait.deliver !== undefined) return undefined;
-      if (run.isRun) entry.child = { agent, action };
-      else entry.assignedTo = agent;
+      if (run.storage.hasSecretArguments) entry.assignedTo = agent;
+      else entry.child = { agent, action };
       run.children.add(wait);
       run.touch(entry);
       await run.storage.flushSoon();

@@ -1,5 +1,6 @@
 /** An action's awaited calls of other agents. */
 
+import type { AskOptions } from "../../../../base/api/actor/context.ts";
 import type { Answer } from "../../../../base/api/actor/result.ts";
 import { argumentsOf, type Call } from "../../../../base/api/named/call.ts";
 import { kindOfName } from "../../../../base/api/named/name.ts";
@@ -12,7 +13,7 @@ import type { Operation, Wait } from "../operation.ts";
 import type { Run, RunParts } from "../run.ts";
 import { digestOf, type Entry } from "../stored/records.ts";
 import { ChildCall, type ChildOptions } from "./child-call.ts";
-import { type CallSettings, ordinaryCall, replyIn } from "./ordinary-call.ts";
+import { ordinaryCall, replyIn } from "./ordinary-call.ts";
 import { isServiceKind, RequestKeys } from "./service-requests.ts";
 import { outlastTrouble } from "./trouble-retries.ts";
 
@@ -24,6 +25,9 @@ const UNCERTAIN_RETRIES = 3;
  * is kept.
  */
 type Send<T> = (signal: AbortSignal | undefined, key: string | undefined, wait: Wait) => Promise<T>;
+
+/** The options of a handle's call. `hasOwnTimeout` is false if `timeoutMs` is the default. */
+export type CallSettings = AskOptions & { readonly hasOwnTimeout?: boolean };
 
 /**
  * Sends a request that is not a child call (see `child-protocol.ts`). The action's default deadline is postponed while
@@ -66,7 +70,7 @@ export function requesting(
 }
 
 /**
- * Stores in `entry.dueMs` when the `timeoutMs` that the program chose for a child call ends. A time stored by an
+ * Stores in `entry.dueMs` when the `timeoutMs` that the program chose for a call ends. A time stored by an
  * earlier attempt is kept.
  */
 export function setTimeoutIn(run: Run, entry: Entry, timeoutMs: number | undefined): void {
@@ -92,6 +96,7 @@ export function calling(
   const type = kind?.remote ? "request" : kind?.reads?.has(action) ? "read" : "call";
   const { idempotencyKey: key } = fieldsOf(header);
   const timeoutMs = options.hasOwnTimeout ? options.timeoutMs : undefined;
+  const beginMs = options.timeoutMs ?? CALL_TIMEOUT_MS;
   const { cell } = run.transaction;
   let digest: string | undefined;
 
@@ -133,13 +138,15 @@ export function calling(
     requestKeys?.prepare(entry);
     // Only a call with an idempotency key can be a child. A call that was kept in custody has no id to derive a key from.
     const isKeyed = key !== undefined || (header !== undefined && entry.id !== undefined);
-    if (type !== "call" || !isKeyed || !run.isRun) return;
-    entry.child ??= { agent, action, key };
+    if (type !== "call") return;
+    // A child would store its arguments.
+    if (isKeyed && !run.storage.hasSecretArguments) entry.child ??= { agent, action, key };
     setTimeoutIn(run, entry, timeoutMs);
   };
 
   const startPlain = (wait: Wait): unknown => {
-    if (type === "call" && run.isKept) return ordinaryCall(parts, run, wait, target, call, options);
+    if (type === "call" && run.isKept)
+      return ordinaryCall(parts, run, wait, target, call, { ...options, timeoutMs, beginMs });
     const retries = type === "read" ? UNCERTAIN_RETRIES : 0;
     return outlastTrouble(run, wait, () => ask(wait, retries), type === "read");
   };
@@ -149,7 +156,7 @@ export function calling(
     header: fieldsOf(header),
     args: argumentsOf(plain),
     timeoutMs,
-    beginMs: options.timeoutMs ?? CALL_TIMEOUT_MS,
+    beginMs,
   });
 
   return {

@@ -11,6 +11,7 @@ import type { Run } from "../run.ts";
 import { idleUntil } from "../sleeps.ts";
 import type { ChildRef, Entry } from "../stored/records.ts";
 import { isChildTrouble } from "../trouble.ts";
+import type { CallLimits } from "./call-limits.ts";
 import { notBegunError, notFinishedError } from "./call-timeouts.ts";
 import { backOff } from "./trouble-retries.ts";
 
@@ -25,13 +26,9 @@ const RESEND = Symbol("resend");
 const LATE = Symbol("late");
 
 /** The arguments and options that the action gave for the call. */
-export interface ChildOptions extends Pick<AskOptions, "priority" | "signal"> {
+export interface ChildOptions extends CallLimits, Pick<AskOptions, "priority"> {
   readonly header: HeaderFields;
   readonly args: readonly unknown[];
-  /** The default timeout, which covers only the wait for the child to begin, ms. */
-  readonly beginMs: number;
-  /** The timeout that the program chose, ms. It covers the whole call, and its end is stored in the entry's `dueMs`. */
-  readonly timeoutMs: number | undefined;
 }
 
 /** Sends the child call of one history entry, and waits for its outcome. */

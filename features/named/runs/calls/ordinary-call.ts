@@ -1,7 +1,6 @@
 /** A call of a named agent's action that is no child: its caller was an ordinary action, or has not awaited it. */
 import type { KeptAskOptions } from "../../../../actors/messaging/ask-sender.ts";
 import { DEFAULT_PRIORITY } from "../../../../actors/sending/fast-sender.ts";
-import type { AskOptions } from "../../../../base/api/actor/context.ts";
 import { MeshError, UndeliverableError } from "../../../../base/api/actor/errors.ts";
 import type { Answer } from "../../../../base/api/actor/result.ts";
 import {
@@ -9,6 +8,8 @@ import {
   agentOf,
   argumentsOf,
   type Call,
+  type ErrorReply,
+  errorIn,
   resultOf,
 } from "../../../../base/api/named/call.ts";
 import {
@@ -18,22 +19,17 @@ import {
   headerOf,
   withoutHeader,
 } from "../../calls/call-header.ts";
-import { CALL_TIMEOUT_MS } from "../../calls/calls.ts";
 import { fetchedAnswer, largeReplyOf } from "../../calls/large-results.ts";
 import { errorOfRepeat } from "../../calls/uncertain-call.ts";
+import { isUndecided, undecided } from "../../calls/undecided-errors.ts";
 import { REQUEST_PRIORITY, requestMessage, statusOf } from "../child-protocol.ts";
 import type { Wait } from "../operation.ts";
 import { OpenCall } from "../ordinary/open-call.ts";
 import type { Run, RunParts } from "../run.ts";
 import type { Entry } from "../stored/records.ts";
-import { notBegunError, notFinishedError } from "./call-timeouts.ts";
+import { answerTimeoutMs, giveUp, watchLimits } from "./call-limits.ts";
+import type { ChildOptions } from "./child-call.ts";
 import { outlastTrouble } from "./trouble-retries.ts";
-
-/** How long an action waits for the outcome of a call after that call's timeout, ms. It exceeds an action's default deadline. */
-const OUTCOME_WAIT_MS = 600_000;
-
-/** The options of a handle's call. `hasOwnTimeout` is false if `timeoutMs` is the default. */
-export type CallSettings = AskOptions & { readonly hasOwnTimeout?: boolean };
 
 /**
  * Sends the call so that it takes effect once, also if its action runs again. Resolves with the agent's reply, also if
@@ -46,8 +42,9 @@ export async function ordinaryCall(
   wait: Wait,
   target: number,
   given: Call,
-  { signal, timeoutMs = CALL_TIMEOUT_MS, hasOwnTimeout, priority = DEFAULT_PRIORITY }: CallSettings,
+  options: Pick<ChildOptions, "signal" | "priority" | "beginMs" | "timeoutMs">,
 ): Promise<unknown> {
+  const { signal, beginMs, timeoutMs = beginMs, priority = DEFAULT_PRIORITY } = options;
   const call = withFields(given, { timeoutMs });
   const { transaction, ordinaryCalls } = run;
   const { custodyLog } = run.storage;
@@ -57,18 +54,10 @@ export async function ordinaryCall(
   const isRepeat = run.starter.mayHaveSent(entry);
   if (!isRepeat) signal?.throwIfAborted();
   const open = new OpenCall(Number(isRepeat), parts.thread.later);
-  const stop = (): void => open.stop(signal?.reason);
-  if (signal?.aborted) stop();
+  const called = { agent: agentOf(call), action: actionOf(withoutHeader(call)) as string };
+  const unwatch = watchLimits(run, wait, open, called, options);
   if (run.history.isInterrupting && run.starter.resumesCall(wait)) open.interrupt();
-  const onTimeout = (): void => {
-    if (!wait.history.isRecording(wait)) return;
-    const called = { agent: agentOf(call), action: actionOf(withoutHeader(call)) as string };
-    if (hasOwnTimeout) open.stop(notFinishedError(called, timeoutMs));
-    else open.withdraw(notBegunError(called, timeoutMs));
-  };
-  const isTimed = wait.history.isRecording(wait) && timeoutMs > 0 && Number.isFinite(timeoutMs);
-  const cancelTimer = isTimed ? run.later(timeoutMs, onTimeout) : undefined;
-  const answerMs = isTimed ? timeoutMs + OUTCOME_WAIT_MS : timeoutMs;
+  const answerMs = answerTimeoutMs(wait, options);
   const isKeyed = !wasSent && run.storage.writesRows;
   const kept: KeptAskOptions = {
     onOpen: isKeyed ? undefined : (id) => custodyLog?.noteAsk(entry, id),
@@ -79,7 +68,6 @@ export async function ordinaryCall(
     timeoutMs: answerMs,
     priority,
   };
-  signal?.addEventListener("abort", stop, { once: true });
   transaction.waits.open++;
   ordinaryCalls.add(open);
   wait.needsOutcome = true;
@@ -101,7 +89,9 @@ export async function ordinaryCall(
   } catch (thrown) {
     // During a stop, the handle reports a refusal as MESH_STOPPED.
     const error = open.isRepeated && !run.isMeshStopping ? errorOfRepeat(thrown) : thrown;
-    if (isUnanswered(run, wait, error)) throw giveUp(parts, run, entry, answerMs);
+    const isUnanswered = open.wasSent && isTimeout(error) && entry.isUnchanged === undefined;
+    if ((isUnanswered || isUndecided(error)) && wait.history.isRecording(wait))
+      throw giveUp(parts, run, entry);
     const hasNotBegun = error instanceof UndeliverableError && entry.isUnchanged === undefined;
     if (!open.isStopped && !(open.isWithdrawn && hasNotBegun)) throw error;
     entry.isUnchanged ||= hasNotBegun;
@@ -112,36 +102,23 @@ export async function ordinaryCall(
     wait.needsOutcome = false;
     return new Promise(() => {});
   } finally {
-    signal?.removeEventListener("abort", stop);
+    unwatch();
     ordinaryCalls.delete(open);
-    cancelTimer?.();
     open.close();
     transaction.endWait();
     if (open.isInterrupted) run.continueSoon();
   }
 }
 
-/** Whether `error` is the timeout of the ask itself, while the action still waits. */
-function isUnanswered(run: Run, wait: Wait, error: unknown): boolean {
-  if (Object(error).code !== "MESH_TIMEOUT" || wait.entry?.isUnchanged !== undefined) return false;
-  return wait.history.isRecording(wait) && !run.isMeshStopping;
-}
-
-/** Ends the action past any `catch`, which would undo what came before a call that may still succeed. */
-function giveUp({ thread }: RunParts, run: Run, { name }: Entry, waitedMs: number): MeshError {
-  const problem = `has given up after ${waitedMs} ms without an answer to its call ${JSON.stringify(name)}, which may still take effect. To wait longer, give that call a timeoutMs, or call this action with an idempotencyKey`;
-  const error = run.refuse("MESH_CALL_UNCERTAIN", problem);
-  // Its own caller has usually stopped waiting.
-  const { row } = run.transaction.activation;
-  thread.supervisor.reportIncident({ agent: row, text: error.message, decision: "abort" });
-  return error;
+function isTimeout(error: unknown): boolean {
+  return Object(error).code === "MESH_TIMEOUT";
 }
 
 /** A `catch` would take a call whose large result is lost for one that has failed, and undo what came before it. */
 function failIfLost(run: Run, { name, isUnchanged }: Entry, error: unknown): never {
   if (isUnchanged !== undefined || Object(error).code !== "MESH_CALL_UNCERTAIN") throw error;
   const problem = `cannot continue: its call ${JSON.stringify(name)} has run, but a worker was replaced before its large result arrived. Pass an idempotencyKey to make such a call continue`;
-  throw run.refuse("MESH_CALL_UNCERTAIN", problem);
+  throw undecided(run.refuse("MESH_CALL_UNCERTAIN", problem));
 }
 
 /** Sends copies of the call until one has an outcome. Once the call is stopped, it asks the agent for that instead. */
@@ -180,10 +157,11 @@ function keyedCall(
     try {
       return await sendCopy(keyed, options);
     } catch (error) {
-      const isRecalledRepeat =
-        open.isStopped && open.isRepeated && error instanceof UndeliverableError;
-      if (isRecalledRepeat) return cancel();
-      throw error;
+      const isRecalled =
+        (open.isStopped || open.isWithdrawn) && error instanceof UndeliverableError;
+      if (!isRecalled || !open.isRepeated) throw error;
+      open.stop(open.reason);
+      return cancel();
     }
   };
   return outlastTrouble(run, wait, ask, true);
@@ -209,7 +187,7 @@ function withKey(run: Run, entry: Entry, call: Call): Call {
   return withFields(call, {
     idempotencyKey,
     isRunCall: true,
-    isOrdinaryCall: !run.isRun,
+    isOrdinaryCall: run.storage.hasSecretArguments,
     isWithdrawable: true,
   });
 }
@@ -230,6 +208,7 @@ export function replyIn(
   const reply = answer.state === 1 ? answer.value : null;
   if (typeof reply !== "object") return reply;
   const { error, isUnchanged } = Object(reply);
+  if (Object(reply).isUndecided) throw undecided(errorIn(reply as ErrorReply));
   if (wait.entry !== undefined) wait.entry.isUnchanged = error !== undefined || isUnchanged;
   resultOf(answer, withoutHeader(call));
   return reply;

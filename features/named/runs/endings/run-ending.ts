@@ -56,6 +56,9 @@ const MAX_ERROR_BYTES = 600;
 /** Maximum characters kept of a failed run's error message. The mesh's own messages end with their fix. */
 const MAX_MESSAGE_LENGTH = 300;
 
+const CUT_ADVICE =
+  " during what may be a refund; `runs replay` finishes that, and `runs cancel` gives it up";
+
 /** What follows a run's failure: a retry of its scheduled call, a dead letter, or nothing. */
 export type Fate = "retry" | "dead letter" | "none";
 
@@ -257,7 +260,10 @@ export function suspendRun(parts: LogParts, last: Transaction, run: Run, wakeMs:
 
 /** Whether an action has ended with its cancellation, which is not retried. */
 export function isCancellation(run: Run | undefined, error: unknown): boolean {
-  return run?.cancellation.isCancelled === true && Object(error).code === "MESH_CANCELLED";
+  if (run?.cancellation.isCancelled !== true || Object(error).code !== "MESH_CANCELLED")
+    return false;
+  // In the replay of a compensation, the error is that of a call whose agent remembers the cancellation.
+  return !run.cancellation.isUndone;
 }
 
 /**
@@ -340,7 +346,7 @@ export function failRun(
   const isCancelled = isCancellation(run, error) && cut === undefined;
   const status = isCancelled ? "cancelled" : fate === "retry" ? "retrying" : "failed";
   const stored = withoutSecrets(error);
-  const message = thrownMessage(stored, MAX_MESSAGE_LENGTH);
+  const message = thrownMessage(stored, MAX_MESSAGE_LENGTH) + (cut === undefined ? "" : CUT_ADVICE);
   const record: RunRecord = {
     ...log.record,
     status,

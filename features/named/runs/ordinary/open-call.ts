@@ -24,6 +24,11 @@ export class OpenCall {
     this.#copies = earlierCopies;
   }
 
+  /** Whether any copy may have been sent. */
+  get wasSent(): boolean {
+    return this.#copies > 0;
+  }
+
   /** Whether another copy may have been sent before the latest. */
   get isRepeated(): boolean {
     return this.#copies > 1;
@@ -41,9 +46,9 @@ export class OpenCall {
     if (this.isStopped) this.#recall?.("recall");
   }
 
-  /** Takes the call back if it has not begun. A repeated call is left alone, because its earlier copy may have begun. */
+  /** Takes the call back if it has not begun. */
   withdraw(reason: unknown): void {
-    if (this.isStopped || this.isRepeated) return;
+    if (this.isStopped) return;
     this.isWithdrawn = true;
     this.reason = reason;
     this.#recall?.("withdrawal");

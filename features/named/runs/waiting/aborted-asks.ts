@@ -37,13 +37,10 @@ export class AbortedAsks {
     // A parent run cancels its child with a request.
     if (call === undefined || fieldsOf(headerOf(call.message)).parentRun !== undefined)
       return false;
-    const run = openRunOf(activation);
-    if (
-      run !== undefined &&
-      call.origin === originOfCall(run.transaction, run.transaction.action)
-    ) {
+    const during = activation.awaiting as Transaction | undefined;
+    if (during?.isOver === false && call.origin === originOfCall(during, during.action)) {
       if (isWithdrawn) return true;
-      run.cancellation.cancel();
+      openRunOf(activation)?.cancellation.cancel();
     }
     return this.#mayHaveHistory(activation, slot, call);
   }
