@@ -29,7 +29,7 @@ export class ArrivingStates {
   readonly #ports: ArrivingStatesPorts;
   /** By sector: the fixed agents that came with a state which their last node could use. */
   readonly #stored = new Map<number, readonly number[]>();
-  /** Those of them that are still starting. The check counts them as restored, and is repeated if one fails. */
+  /** Those of them that are still starting. */
   #starting: readonly number[] = [];
   /** The sectors whose moves have not ended, so that it is not known yet which of their agents are starting. */
   readonly #moving = new Set<number>();
@@ -40,6 +40,8 @@ export class ArrivingStates {
   /** Set once the check at the start has passed. */
   #check: RestoreCheck | undefined;
   #isChecking = false;
+  /** Whether the last check has counted starting agents as restored. It is repeated once they have started or left. */
+  #isProvisional = false;
   /** Whether the node has started before the agents of its first sectors had, and they have not all been checked since. */
   #isStandby = false;
   /** Whether the node has given up its sectors, and takes no more. */
@@ -56,8 +58,8 @@ export class ArrivingStates {
 
   /** Whether every state that has arrived has been checked, and the check has passed. */
   get hasPassed(): boolean {
-    const isCurrent = this.#haveStarted && this.#unchecked.length === 0 && !this.#isChecking;
-    return this.#check !== undefined && isCurrent && !this.isFailing;
+    const isOpen = this.#isProvisional || this.#isChecking || this.#unchecked.length > 0;
+    return this.#check !== undefined && this.#haveStarted && !isOpen && !this.isFailing;
   }
 
   /**
@@ -91,6 +93,9 @@ export class ArrivingStates {
     const agents = this.#starting;
     this.#starting = agents.filter(this.#isStartingHere);
     this.#unchecked = this.#unchecked.concat(agents.filter(this.#isUnrestoredHere));
+    if (!this.#isProvisional || !this.#haveStarted) return;
+    this.#isProvisional = false;
+    this.#unchecked = [...this.#stored.values()].flat().filter(this.#isUnrestoredHere);
   }
 
   /** Whether all stored agents that have come here have started, or failed to. */
@@ -118,8 +123,13 @@ export class ArrivingStates {
     }
     this.#unchecked = [];
     this.#isStandby = !this.#isServing;
-    await check([...this.#stored.values()].flat());
+    await this.#checkAll(check);
     this.#check = check;
+  }
+
+  #checkAll(check: RestoreCheck): Promise<void> {
+    this.#isProvisional = !this.#haveStarted;
+    return check([...this.#stored.values()].flat());
   }
 
   /** Called several times per lease. */
@@ -137,7 +147,7 @@ export class ArrivingStates {
     const agents = this.#unchecked.splice(0);
     this.#isChecking = true;
     try {
-      await check([...this.#stored.values()].flat());
+      await this.#checkAll(check);
     } catch (error) {
       // A node that has served stays in service. If all nodes had the mistake, each would otherwise leave it in turn.
       if (wasStandby) this.#failed = agents;

@@ -63,7 +63,10 @@ export class EndedAgents {
     const epoch = leases.epochOf(sector);
     const found = this.#read(sector);
     const last = this.#reports.get(sector);
-    const own = canRestore() ? found : { ...found, unrestored: [] };
+    // What was known to be the fault of its state stays so while this node's code is in doubt.
+    const known = new Set(last?.ended.unrestored);
+    const unrestored = found.unrestored.filter((agent) => known.has(agent));
+    const own = canRestore() ? found : { ...found, unrestored };
     const ended = this.hasStarted ? own : (last?.ended ?? NONE);
     if (last?.epoch === epoch && isDeepStrictEqual(last.ended, ended)) return;
     this.#reports.set(sector, { epoch, serial: (last?.serial ?? 0) + 1, ended });
