@@ -13,7 +13,7 @@ export interface NamedRouter {
    * `withCopies` also removes the copies of that call which earlier attempts of the same run have sent.
    */
   takeWaiting(target: number, matches: (entry: number) => boolean, withCopies: boolean): number[];
-  /** Whether a waiting message has acted before its turn, so that no timeout may drop it. */
+  /** Whether a waiting message has acted before its turn or in an earlier one, so that no timeout may drop it. */
   hasActed(row: number, slot: number): boolean;
   /** Whether the row's run is idle, and every call in its mailbox is a repeat that waits for that run's result. */
   hasOnlyRepeats(row: number): boolean;

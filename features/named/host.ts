@@ -139,7 +139,7 @@ export class NamedHost implements NamedRouter {
 
   hasActed(row: number, slot: number): boolean {
     const activation = this.#directory.at(row);
-    return activation !== undefined && this.#parts.interrupts.hasHit(activation, slot);
+    return activation !== undefined && this.#parts.abortedAsks.hasActed(activation, slot);
   }
 
   hasOnlyRepeats(row: number): boolean {

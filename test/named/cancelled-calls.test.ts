@@ -204,6 +204,17 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
         expect(open.map(({ agent }) => agent)).toEqual(["job:a"]);
       });
 
+      test("stops a call of its replay at the timeout of a step around it", async () => {
+        const refund = async (ctx) => {
+          await ctx.get(hotel, "other").book();
+          await ctx.step("book", () => ctx.get(hotel, "h").book(), { timeoutMs: 500, attempts: 1 });
+        };
+        const { mesh, replay } = await cutOff(refund);
+        await replay();
+        const booked = ["other", "h"].map((key) => mesh.get("hotel", key).booked());
+        expect(await Promise.all(booked)).toEqual([1, 0]);
+      });
+
       test("stays failed if the called agent remembers the cancellation", async () => {
         const refund = (ctx) => ctx.get(hotel, "h", { idempotencyKey: "k" }).book();
         const { mesh, replay } = await cutOff(refund);
@@ -338,14 +349,38 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
     expect([await job.result(), await balance()]).toEqual(["MESH_TIMEOUT", 100]);
   });
 
-  test("cancels its call at its kind's deadline, and compensates", async () => {
-    const book = (ctx) => ctx.get(hotel, "h").bookAfter(100_000);
-    const definition = { deadlineMs: 60_000 };
-    const { mesh, job, balance } = await start(trip(book), { kinds: { hotel }, definition });
+  test("refunds nothing if an action that it calls is abandoned during a call", async () => {
+    const go = (ctx) => ctx.get(hotel, "h").bookAfter(100_000);
+    const broker = defineKind({ deadlineMs: 60_000, actions: { go } });
+    const book = (ctx) => ctx.get(broker, "b").go();
+    const { mesh, balance } = await start(trip(book), { kinds: { hotel, broker } });
     CALLERS[caller](mesh).catch(() => {});
     await mesh.advance(200_000);
-    const outcome = [await job.result(), await balance(), await mesh.get("hotel", "h").booked()];
-    expect(outcome).toEqual(["MESH_DEADLINE", 100, 0]);
+    expect([await balance(), await mesh.get("hotel", "h").booked()]).toEqual([70, 1]);
+  });
+
+  test("runs again on a replaced worker, although its caller has timed out", async () => {
+    const book = (ctx) =>
+      ctx
+        .get(hotel, "h")
+        .rest(50_000)
+        .then(() => ctx.get(hotel, "h").full());
+    const { mesh, job, balance } = await start(trip(book), { kinds: { hotel }, workers: 3 });
+    CALLERS[caller](mesh).catch(() => {});
+    await mesh.advance(40_000);
+    await mesh.crashWorker("job:a");
+    await mesh.advance(100_000);
+    expect([await job.result(), await balance()]).toEqual(["FULL", 100]);
+  });
+
+  test("does not begin again after that timeout if it has called nobody", async () => {
+    let attempts = 0;
+    const { mesh, job } = await start(() => ++attempts > 1 || new Promise(() => {}));
+    CALLERS[caller](mesh).catch(() => {});
+    await mesh.advance(40_000);
+    await mesh.crashWorker("job:a");
+    await mesh.advance(1000);
+    expect([attempts, await job.result()]).toEqual([1, "none"]);
   });
 
   test("refunds nothing if an action that it calls gives up", async () => {

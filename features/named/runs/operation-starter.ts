@@ -49,7 +49,8 @@ export class OperationStarter {
    */
   resumesCall({ entry, operation }: Wait): boolean {
     // An operation without `adopt` is cancelled without waiting for its outcome.
-    if (this.#run.isRun || entry === undefined || operation.adopt === undefined) return false;
+    if (entry === undefined || operation.adopt === undefined) return false;
+    if (this.#run.storage.mayBeChild(entry)) return false;
     return (entry.type === "call" || entry.assignedTo !== undefined) && this.mayHaveSent(entry);
   }
 

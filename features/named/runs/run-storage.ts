@@ -197,9 +197,14 @@ export class RunStorage {
     return this.#log;
   }
 
-  /** Whether the arguments are those of an ordinary action, which nothing may store in the clear. Its calls are then no children. */
+  /** Whether the arguments are those of an ordinary action, which nothing may store in the clear. */
   get hasSecretArguments(): boolean {
     return !this.#run.isRun || this.#run.stored?.call.sealed !== undefined;
+  }
+
+  /** Whether the call of `entry` may be a child, which stores its arguments. A step's always may, as in any run. */
+  mayBeChild({ parent }: Entry): boolean {
+    return !this.hasSecretArguments || parent >= 0;
   }
 
   /** The call as a run stores it. */

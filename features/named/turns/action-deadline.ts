@@ -2,13 +2,14 @@ import { extendedDeadline } from "../../../actors/thread/debugger-pauses.ts";
 import type { TimerId, TimerTarget } from "../../../actors/thread/timer-wheel.ts";
 import { MeshError } from "../../../base/api/actor/errors.ts";
 import { wallOffsetMs } from "../../../base/platform/clock.ts";
+import { undecided } from "../calls/undecided-errors.ts";
 import type { Run } from "../runs/run.ts";
 import type { NamedThread } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
 
 /** Time that an action gets to end after its signal has aborted, ms. */
 export const GRACE_MS = 2000;
-/** Time that an action with a history gets instead of `GRACE_MS`, while it awaits steps or calls that may be compensating, ms. */
+/** Time that a run gets instead of `GRACE_MS`, while it awaits steps or calls that may be compensating, ms. */
 const COMPENSATION_MS = 300_000;
 
 /**
@@ -90,18 +91,20 @@ export class ActionDeadline implements TimerTarget {
       this.#wakeAt(resumedMs, dueMs);
     } else if (this.#error !== undefined) {
       transaction.isAbandoned = !this.#isCompensating(nowMs);
-      if (transaction.isAbandoned) this.#abandon(this.#error);
+      const hasOpenCalls = Boolean((transaction.run as Run | undefined)?.ordinaryCalls.size);
+      if (transaction.isAbandoned)
+        this.#abandon(hasOpenCalls ? undecided(this.#error) : this.#error);
       else this.#wakeAt(nowMs + GRACE_MS);
     } else if (!this.#isPostponed(nowMs)) {
       this.#abort(nowMs);
     }
   }
 
-  /** Whether the action has a history and, after its deadline, still awaits steps or calls that may undo its work. */
+  /** Whether the action is a run that, after its deadline, still awaits steps or calls that may undo its work. */
   #isCompensating(nowMs: number): boolean {
     const run = this.#transaction.run as Run | undefined;
     return (
-      run?.isKept === true && run.history.isWaiting && nowMs < this.#abortedMs + COMPENSATION_MS
+      run?.isRun === true && run.history.isWaiting && nowMs < this.#abortedMs + COMPENSATION_MS
     );
   }
 
@@ -131,7 +134,7 @@ export class ActionDeadline implements TimerTarget {
     this.#report(error.message, "abort");
     this.#awaitEnd(error, nowMs);
     const run = this.#transaction.run as Run | undefined;
-    if (run?.isKept) run.history.interrupt(error, false);
+    if (run?.isRun) run.history.interrupt(error, false);
     else {
       // Reading `cell.signal` creates the signal, so that an action which first reads it later finds it aborted.
       if (!cell.signal.aborted) cell.more.controller?.abort(error);

@@ -87,8 +87,8 @@ export function childTask(parts: Parts, run: Run, call: GroupCall, plain: Operat
     let end = ABANDONED;
     try {
       if (wait.deliver !== undefined) return undefined;
-      if (run.storage.hasSecretArguments) entry.assignedTo = agent;
-      else entry.child = { agent, action };
+      if (run.storage.mayBeChild(entry)) entry.child = { agent, action };
+      else entry.assignedTo = agent;
       run.children.add(wait);
       run.touch(entry);
       await run.storage.flushSoon();

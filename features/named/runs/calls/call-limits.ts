@@ -45,7 +45,8 @@ export function watchLimits(
     if (timeoutMs === undefined) open.withdraw(notBegunError(called, beginMs));
     else stop();
   };
-  const leftMs = entry.dueMs === undefined ? (timeoutMs ?? beginMs) : entry.dueMs - run.wallMs();
+  const { dueMs = Number.POSITIVE_INFINITY } = entry;
+  const leftMs = Math.min(timeoutMs ?? beginMs, dueMs - run.wallMs());
   if (entry.isStopping || signal?.aborted || (open.wasSent && leftMs <= 0)) stop();
   const cancelTimer = Number.isFinite(leftMs) ? run.later(leftMs, onTimeout) : undefined;
   signal?.addEventListener("abort", stop, { once: true });

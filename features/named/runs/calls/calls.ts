@@ -139,8 +139,7 @@ export function calling(
     // Only a call with an idempotency key can be a child. A call that was kept in custody has no id to derive a key from.
     const isKeyed = key !== undefined || (header !== undefined && entry.id !== undefined);
     if (type !== "call") return;
-    // A child would store its arguments.
-    if (isKeyed && !run.storage.hasSecretArguments) entry.child ??= { agent, action, key };
+    if (isKeyed && run.storage.mayBeChild(entry)) entry.child ??= { agent, action, key };
     setTimeoutIn(run, entry, timeoutMs);
   };
 

@@ -1,13 +1,14 @@
 /**
- * An aborted call that waits in a mailbox is normally dropped. That would hide the effects of an earlier attempt, so a
- * call that has had one gets its turn, in which the action is cancelled and can undo them.
+ * An aborted or expired call that waits in a mailbox is normally dropped. That would hide the effects of an earlier
+ * attempt, so a call that has had one gets its turn, in which the action can finish or undo them.
  */
 import { abortTurn, RECALLED } from "../../../../actors/messaging/aborts.ts";
 import { MeshError } from "../../../../base/api/actor/errors.ts";
 import { actionOf } from "../../../../base/api/named/call.ts";
-import { FrameFlag, FrameKind, frameFlags } from "../../../../mailbox/frame.ts";
+import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../../../mailbox/frame.ts";
 import { SLOT_AUX } from "../../../../mailbox/layout.ts";
 import type { Activation } from "../../activation.ts";
+import { isAwaited } from "../../caller-ties.ts";
 import { fieldsOf, headerOf, withoutHeader } from "../../calls/call-header.ts";
 import type { ActionFunction } from "../../catalog.ts";
 import type { NamedThread } from "../../thread.ts";
@@ -45,6 +46,15 @@ export class AbortedAsks {
     return this.#mayHaveHistory(activation, slot, call);
   }
 
+  /** Whether the call in `slot` must get its turn although its caller has timed out. A run continues without its call. */
+  hasActed(activation: Activation, slot: number): boolean {
+    if (this.#interrupts.hasHit(activation, slot)) return true;
+    const call = this.#isRedeliveredAsk(slot) ? readCall(this.#thread, slot) : undefined;
+    if (call === undefined) return false;
+    const { status = "ordinary" } = activation.runs?.byOrigin.get(call.origin) ?? {};
+    return status === "ordinary" && this.#mayHaveHistory(activation, slot, call);
+  }
+
   /**
    * The action for the transaction's call. If the call is aborted, an action that runs again begins cancelled, and any
    * other throws MESH_CANCELLED instead of beginning.
@@ -57,10 +67,23 @@ export class AbortedAsks {
   }
 
   #admit(transaction: Transaction, action: ActionFunction): ActionFunction {
-    if (!this.#isAborted(transaction)) return action;
-    if ((transaction.run as Run | undefined)?.stored === undefined) return neverBegin;
-    abortTurn(transaction.cell);
+    const isAborted = this.#isAborted(transaction);
+    if ((transaction.run as Run | undefined)?.stored === undefined) {
+      if (isAborted) return neverBegin;
+      return this.#isExpired(transaction) ? beginTooLate : action;
+    }
+    if (isAborted) abortTurn(transaction.cell);
     return action;
+  }
+
+  #isExpired({ activation, cell }: Transaction): boolean {
+    if (!this.#isRedeliveredAsk(cell.slot) || isAwaited(cell)) return false;
+    return !this.#interrupts.hasHit(activation, cell.slot);
+  }
+
+  #isRedeliveredAsk(slot: number): boolean {
+    const type = this.#thread.view.custody.typeOf(slot);
+    return (frameFlags(type) & FrameFlag.REDELIVERED) !== 0 && frameKind(type) === FrameKind.ASK;
   }
 
   #isAborted(transaction: Transaction): boolean {
@@ -77,7 +100,7 @@ export class AbortedAsks {
 
   #mayHaveHistory(activation: Activation, slot: number, { message, origin }: WaitingCall): boolean {
     const { custody } = this.#thread.view;
-    if ((frameFlags(custody.typeOf(slot)) & FrameFlag.REDELIVERED) === 0) return false;
+    if (!this.#isRedeliveredAsk(slot)) return false;
     if (!activation.kind?.actions.has(actionOf(withoutHeader(message)) as string)) return false;
     const hasNotes = custody.words[slot + SLOT_AUX] !== 0;
     const isUnknown = !activation.isLoaded || hasUnloadedRuns(activation);
@@ -87,4 +110,8 @@ export class AbortedAsks {
 
 function neverBegin(): never {
   throw new MeshError("MESH_CANCELLED", `the call has not run: ${RECALLED}`);
+}
+
+function beginTooLate(): never {
+  throw new MeshError("MESH_TIMEOUT", "the call has not run: its caller has timed out");
 }
