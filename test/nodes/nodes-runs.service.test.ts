@@ -102,6 +102,7 @@ export const account = defineKind({
       }
       return ++ctx.state.charged;
     },
+    chargeInStep: (ctx) => ctx.step("approve", () => until("approved")).then(() => ++ctx.state.charged),
     charged: { read: (ctx) => ctx.state.charged },
   },
 });
@@ -112,6 +113,10 @@ export const shop = defineKind({ state: () => ({}), actions: {
     return ctx.get(account, key, { signal, timeoutMs: 120_000 })[action](key);
   },
   tryToBuy: (ctx, key) => ctx.get(account, key, { timeoutMs: 120_000 }).charge().catch(({ code }) => code),
+  buyAll(ctx, keys) {
+    const buy = (key, i) => ctx.get(account, key, { timeoutMs: 1000 + 20 * i }).chargeInStep();
+    return Promise.all(keys.map((key, i) => buy(key, i).catch(({ code }) => code)));
+  },
   abort: { read: () => globalThis.buying.abort() },
   async order(ctx, key) {
     await ctx.step("begin", () => {});
@@ -389,6 +394,20 @@ test("a call that is aborted before the takeover undoes on the next node what it
   expect(await bought).toMatchObject({ name: "AbortError" });
   expect(await mesh.get("list", key).items()).toEqual(["held", "released"]);
   expect(await mesh.get("account", key).charged()).toBe(0);
+}, 240_000);
+
+test("an action's calls that time out while their runs move are cancelled on the next node", async () => {
+  const { mesh, other, marks } = await twoNodes("timed_out_moving");
+  const shop = mesh.get("shop", await agentOn(mesh, "shop", process.pid), { timeoutMs: 200_000 });
+  const keys = Array.from({ length: 100 }, (_, i) => `k${i}`);
+  const outcomes = shop.buyAll(keys);
+  await sleep(1000);
+  other.kill("SIGTERM");
+  expect(await outcomes).toEqual(keys.map(() => "MESH_TIMEOUT"));
+  marks.put("approved");
+  await expect.poll(() => mesh.named.runs.list({ status: "open" }), PATIENT).toEqual([]);
+  const charged = await Promise.all(keys.map((key) => mesh.get("account", key).charged()));
+  expect(charged).toEqual(keys.map(() => 0));
 }, 240_000);
 
 for (const caller of ["app", "action"])

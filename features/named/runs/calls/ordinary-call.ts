@@ -159,7 +159,9 @@ function keyedCall(
     } catch (error) {
       const isRecalled =
         (open.isStopped || open.isWithdrawn) && error instanceof UndeliverableError;
-      if (!isRecalled || !open.isRepeated) throw error;
+      // An agent that moves takes its run along, and the call follows separately.
+      const mayHaveBegun = open.isRepeated || run.hasNodes;
+      if (!isRecalled || !mayHaveBegun) throw error;
       open.stop(open.reason);
       return cancel();
     }
