@@ -130,7 +130,7 @@ export const CHAT: Starter = {
   dependencies: {
     "@ai-sdk/anthropic": "^4.0.135",
     "@ai-sdk/openai": "^4.0.149",
-    ai: "^7.1.30",
+    ai: "^7.1.33",
     ...REACT.dependencies,
     "react-markdown": "^10.1.1",
     "remark-gfm": "^4.0.1",
