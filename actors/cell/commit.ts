@@ -16,11 +16,11 @@ export interface PendingSend {
   readonly isTuple: boolean;
 }
 
-/** What a turn returns to requeue its message. The agent first handles `first`, which it sends to itself. */
+/** What a turn returns to requeue its message. The agent first handles `first`, if any, which it sends to itself. */
 export class Postponed {
   readonly first: unknown;
 
-  constructor(first: unknown) {
+  constructor(first?: unknown) {
     this.first = first;
   }
 }

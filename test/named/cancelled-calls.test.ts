@@ -381,6 +381,7 @@ describe.each(Object.keys(CALLERS))("an ordinary action that is called %s", (cal
     await mesh.crashWorker("job:a");
     await mesh.advance(1000);
     expect([attempts, await job.result()]).toEqual([1, "none"]);
+    expect(await mesh.deadLetters.list()).toMatchObject([{ reason: "expired" }]);
   });
 
   test("refunds nothing if an action that it calls gives up", async () => {

@@ -2,13 +2,13 @@
  * An aborted or expired call that waits in a mailbox is normally dropped. That would hide the effects of an earlier
  * attempt, so a call that has had one gets its turn, in which the action can finish or undo them.
  */
+import { deadlineOf } from "../../../../actors/cell/current-message.ts";
 import { abortTurn, RECALLED } from "../../../../actors/messaging/aborts.ts";
 import { MeshError } from "../../../../base/api/actor/errors.ts";
 import { actionOf } from "../../../../base/api/named/call.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../../../mailbox/frame.ts";
 import { SLOT_AUX } from "../../../../mailbox/layout.ts";
 import type { Activation } from "../../activation.ts";
-import { isAwaited } from "../../caller-ties.ts";
 import { fieldsOf, headerOf, withoutHeader } from "../../calls/call-header.ts";
 import type { ActionFunction } from "../../catalog.ts";
 import type { NamedThread } from "../../thread.ts";
@@ -55,6 +55,13 @@ export class AbortedAsks {
     return status === "ordinary" && this.#mayHaveHistory(activation, slot, call);
   }
 
+  /** Whether an expired call has got its turn only because its agent had to be loaded to see that it has no history. */
+  isNeedless(activation: Activation, slot: number): boolean {
+    const { view, context } = this.#thread;
+    if (!this.#isRedeliveredAsk(slot) || deadlineOf(view, slot) > context.nowMs) return false;
+    return !this.hasActed(activation, slot);
+  }
+
   /**
    * The action for the transaction's call. If the call is aborted, an action that runs again begins cancelled, and any
    * other throws MESH_CANCELLED instead of beginning.
@@ -67,18 +74,10 @@ export class AbortedAsks {
   }
 
   #admit(transaction: Transaction, action: ActionFunction): ActionFunction {
-    const isAborted = this.#isAborted(transaction);
-    if ((transaction.run as Run | undefined)?.stored === undefined) {
-      if (isAborted) return neverBegin;
-      return this.#isExpired(transaction) ? beginTooLate : action;
-    }
-    if (isAborted) abortTurn(transaction.cell);
+    if (!this.#isAborted(transaction)) return action;
+    if ((transaction.run as Run | undefined)?.stored === undefined) return neverBegin;
+    abortTurn(transaction.cell);
     return action;
-  }
-
-  #isExpired({ activation, cell }: Transaction): boolean {
-    if (!this.#isRedeliveredAsk(cell.slot) || isAwaited(cell)) return false;
-    return !this.#interrupts.hasHit(activation, cell.slot);
   }
 
   #isRedeliveredAsk(slot: number): boolean {
@@ -110,8 +109,4 @@ export class AbortedAsks {
 
 function neverBegin(): never {
   throw new MeshError("MESH_CANCELLED", `the call has not run: ${RECALLED}`);
-}
-
-function beginTooLate(): never {
-  throw new MeshError("MESH_TIMEOUT", "the call has not run: its caller has timed out");
 }
