@@ -209,13 +209,24 @@ export async function operationStorm(seed: number, sabotage = (_node: SimulatedN
       windowMs: LONG_WINDOW_MS,
     },
   };
+  const cancelledDates = dates.filter(() => chance.happens(0.2));
   for (const [i, at] of dates.entries()) {
     const key = FIRST_OCCURRENCE + i;
-    expect(key, at, { windowMs: dates[i + 1] - at || LONG_WINDOW_MS, catchUp: true });
-    if (chance.happens(0.2))
-      time.later(at - plant.dateMs - 1_000, () =>
-        cancel(`dose@${new Date(at).toISOString()}`, key),
-      );
+    // An occurrence catches up until the next one that is not cancelled.
+    const next = dates.find((date) => date > at && !cancelledDates.includes(date));
+    expect(key, at, { windowMs: next - at || LONG_WINDOW_MS, catchUp: true });
+    if (cancelledDates.includes(at)) cancelOccurrence(at, key);
+  }
+
+  /** If the cancellation is not confirmed by T, the occurrence may still end the catching up of the earlier ones. */
+  function cancelOccurrence(at: number, key: number): void {
+    time.later(at - plant.dateMs - 1_000, () => {
+      const outcome = cancel(`dose@${new Date(at).toISOString()}`, key);
+      time.later(Math.max(0, at - plant.dateMs - SKEW_MS), () => {
+        if (outcome?.value !== undefined) return;
+        for (let earlier = FIRST_OCCURRENCE; earlier < key; earlier++) ledger.mayHaveEnded(earlier);
+      });
+    });
   }
 
   /** Notes an operation, so that the run lasts until its end. */
@@ -282,13 +293,13 @@ export async function operationStorm(seed: number, sabotage = (_node: SimulatedN
     );
   }
 
-  function cancel(id: string, key: number): void {
+  function cancel(id: string, key: number) {
     const node = chance.pick(plant.alive.filter(({ isReady }) => isReady));
     if (node === undefined) return;
     ledger.mayHaveEnded(key);
     const wasCalm = faults === 0;
     note(`${node.name} cancels ${key}`);
-    plant.on(
+    return plant.on(
       node,
       () => node.operations.cancel(id),
       ({ value, error }) => {
