@@ -91,6 +91,8 @@ interface Entry {
   calledMs: number;
   readonly acts: Act[];
   readonly results: Counts[];
+  /** Whether a result says that another node may have finished the operation. */
+  hasLostLease?: boolean;
   /** Something may have ended it early, such as a cancellation that was not confirmed. */
   mayBeEnded?: true;
   cancelled?: { readonly acted: number | undefined };
@@ -213,7 +215,7 @@ export class OperationLedger {
   }
 
   /** A caller has got a result. */
-  ended(key: number, result: Counts): void {
+  ended(key: number, result: Counts & { quorum?: { cause?: string } }): void {
     const entry = this.#entries.get(key);
     const { selected, addressed, ready, conflict, transit, skipped, coverage } = result;
     const counts = { selected, addressed, ready, conflict, transit, skipped, coverage };
@@ -224,6 +226,7 @@ export class OperationLedger {
     if (entry.results.some((other) => JSON.stringify(other) !== text))
       this.#accuse("counts", entry, `${text} differs from another caller's result`);
     entry.results.push(counts);
+    entry.hasLostLease ||= result.quorum?.cause === "lease";
   }
 
   /** A fault begins, for these agents or for all. Call what it returns when the fault is over. */
@@ -322,7 +325,7 @@ export class OperationLedger {
     if (result === undefined) return;
     const { ready, transit, coverage, selected } = result;
     // The agents of a worker that does not report count as transit, and may have acted.
-    const unknown = this.#isNear(["worker", "freeze"], entry) ? transit : 0;
+    const unknown = entry.hasLostLease || this.#isNear(["worker", "freeze"], entry) ? transit : 0;
     const isTrue =
       Math.round(coverage * selected) <= kept.length &&
       (kept.length <= ready + unknown || entry.plan.catchesUp) &&
