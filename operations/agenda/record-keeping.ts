@@ -119,7 +119,18 @@ export class RecordKeeping implements OperationObserver {
     if (record.options.catchUp !== true) return;
     if (entry.phase === "catching-up") catchUp.onPassSent(record);
     const skipped = this.#unnoted(entry, gather.request?.shut ?? []);
-    catchUp.note(record, entry.isResumed ? gather.rows() : [], skipped);
+    catchUp.note(record, entry.isResumed ? this.#resumedRows(entry, record, gather) : [], skipped);
+  }
+
+  /**
+   * The agents that a resumed pass is for. If agents began to catch up while it was open, its skips so far count as
+   * noted, because those agents may have caught up since.
+   */
+  #resumedRows(entry: OperationEntry, record: AgendaRecord, gather: Gather): number[] {
+    const isNoted = record.hasEarlyCatchUp && gather.plan.facts.messageId === record.messageId;
+    const skipped = isNoted ? this.#ports.gathers.unreported.skippedSoFar(gather) : [];
+    const noted = new Set(this.#unnoted(entry, skipped));
+    return [...gather.rows()].filter((row) => !noted.has(row));
   }
 
   /** Those of an entry's skipped agents that are news. */

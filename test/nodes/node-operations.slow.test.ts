@@ -80,6 +80,34 @@ describe("the lease", () => {
 });
 
 describe("a lost node", () => {
+  test.each([-1_000, 1_500])(
+    "lets no skipped agent catch up twice, if it led and is killed at T + %i ms",
+    async (killMs) => {
+      const { plant, byRole, dose, passTo } = await plantOf(3);
+      const onAll = (act) => {
+        for (const { mesh } of plant.alive)
+          mesh.inside(() => act(mesh.mainServices.guards.circuits));
+      };
+      const [leader, ...others] = byRole;
+      const hostOf = (pump) => plant.acts.find((act) => act.pump === pump).node;
+      dose(leader, { payload: { key: 0 }, at: Math.round(plant.dateMs + 500) });
+      await plant.pass(1_000);
+      const skipped = PUMPS.find((pump) => hostOf(pump) === others[0]);
+      const sector = `sector-${1 + skipped / 2}`;
+      dose(leader, { id: "dose", aheadMs: 1_500 }, { catchUp: true, windowMs: 30_000 });
+      await passTo(-2_000);
+      onAll((circuits) => void circuits.trip(sector));
+      // This keeps the first pass open.
+      plant.pause(others[1], 7_000, [1]);
+      await passTo(-1_200);
+      onAll((circuits) => circuits.reset(sector));
+      await passTo(killMs);
+      plant.kill(leader);
+      await passTo(15_000);
+      expect((await plant.states())[skipped]).toEqual([0, 1]);
+    },
+  );
+
   test("is the cause of a missed quorum", async () => {
     const { plant, nodes, dose, passTo } = await plantOf(2);
     const call = dose(nodes[0], {}, { windowMs: 100 });
