@@ -68,6 +68,8 @@ export interface AgendaRecord {
   readonly missing?: MissingAgents | undefined;
   /** Agents began to catch up while its first pass was open, so the skips in that pass's journal may be out of date. */
   readonly hasEarlyCatchUp?: true | undefined;
+  /** With that: the skipped agents that have been in `missing`. Undefined if they do not fit; all then count as such. */
+  readonly notedSkips?: Pick<MissingAgents, "rows" | "names"> | undefined;
 }
 
 /** A stored T of a schedule. Both times are in ms. */

@@ -15,10 +15,12 @@ import { changes } from "../orchestrator/operation-plan.ts";
 import type { RecoveredAttempt } from "../orchestrator/operation-record.ts";
 import type { ReachedAgents } from "../orchestrator/reached-agents.ts";
 import type { ScatterGather } from "../orchestrator/scatter-gather.ts";
+import type { Selector } from "../orchestrator/selection.ts";
 import type { Skip } from "../orchestrator/skips.ts";
 import { type AgendaRecord, askedOf, expiryOf } from "./agenda-record.ts";
 import type { AgendaStore } from "./agenda-store.ts";
 import type { CatchUp } from "./catch-up.ts";
+import { MissingSet } from "./missing-set.ts";
 import type { OccurrenceKeeping } from "./occurrence-keeping.ts";
 import { entriesOf } from "./record-entries.ts";
 import type { Schedules } from "./schedules.ts";
@@ -37,6 +39,7 @@ export interface KeepingPorts {
   readonly gathers: ScatterGather;
   readonly open: OpenOperations;
   readonly reached: ReachedAgents;
+  readonly selector: Selector;
   readonly store: AgendaStore;
   readonly line: WaitingLine;
   readonly catchUp: CatchUp;
@@ -123,12 +126,15 @@ export class RecordKeeping implements OperationObserver {
   }
 
   /**
-   * The agents that a resumed pass is for. If agents began to catch up while it was open, its skips so far count as
-   * noted, because those agents may have caught up since.
+   * The agents that a resumed pass is for. If agents began to catch up while it was open, the skips that were noted
+   * then are no news, because those agents may have caught up since.
    */
   #resumedRows(entry: OperationEntry, record: AgendaRecord, gather: Gather): number[] {
-    const isNoted = record.hasEarlyCatchUp && gather.plan.facts.messageId === record.messageId;
-    const skipped = isNoted ? this.#ports.gathers.unreported.skippedSoFar(gather) : [];
+    const { gathers, selector } = this.#ports;
+    const isEarly = record.hasEarlyCatchUp && gather.plan.facts.messageId === record.messageId;
+    const stored = record.notedSkips && MissingSet.from(record.notedSkips);
+    const wasNoted = (row: number): boolean => stored?.has(row, selector.nameAt(row)) ?? true;
+    const skipped = isEarly ? gathers.unreported.skippedSoFar(gather).filter(wasNoted) : [];
     const noted = new Set(this.#unnoted(entry, skipped));
     return [...gather.rows()].filter((row) => !noted.has(row));
   }
@@ -153,12 +159,23 @@ export class RecordKeeping implements OperationObserver {
       // The journal could not tell its later classes from the passes of catching up.
       if (record.request.strategy === "priority-first" || entry.controller.signal.aborted) continue;
       const skipped = entry.gathers.flatMap((gather) => gathers.unreported.skippedSoFar(gather));
-      catchUp.note(record, [], this.#unnoted(entry, skipped));
+      const news = this.#unnoted(entry, skipped);
+      catchUp.note(record, [], news);
       const current = store.recordOf(record.request) as AgendaRecord;
       if (current.missing === undefined) continue;
-      if (!current.hasEarlyCatchUp && !store.put({ ...current, hasEarlyCatchUp: true })) continue;
-      entry.missing = catchUp.beginEarly(record);
+      const isStored = current.hasEarlyCatchUp && news.length === 0;
+      if (isStored || this.#storeNoted(entry, current)) entry.missing = catchUp.beginEarly(record);
     }
+  }
+
+  /** Stores that agents catch up early, and which skips of the open pass have been noted. False if nothing fits. */
+  #storeNoted(entry: OperationEntry, record: AgendaRecord): boolean {
+    const { store, selector, thread } = this.#ports;
+    const noted = new MissingSet();
+    for (const row of this.#noted.get(entry) ?? []) noted.add(row, selector.nameAt(row));
+    const early = { ...record, hasEarlyCatchUp: true, notedSkips: undefined } as const;
+    const notedSkips = noted.encode(thread.view.topology.agents);
+    return store.put({ ...early, notedSkips }) || store.put(early);
   }
 
   onGathered(entry: OperationEntry, skips: readonly Skip[]): void {
@@ -199,6 +216,7 @@ export class RecordKeeping implements OperationObserver {
     const ended = {
       ...(store.recordOf(record.request) as AgendaRecord),
       ...(aborted && { missing: undefined }),
+      notedSkips: undefined,
     };
     const isNeeded =
       record.isRemembered || record.schedule !== undefined || ended.missing !== undefined;
@@ -301,6 +319,7 @@ export class RecordKeeping implements OperationObserver {
       phase: "waiting",
       missing: undefined,
       hasEarlyCatchUp: undefined,
+      notedSkips: undefined,
       mayHaveActs: undefined,
     };
     store.put(waiting);

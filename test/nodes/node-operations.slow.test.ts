@@ -28,6 +28,23 @@ async function plantOf(count: number) {
   return { plant, nodes, byRole, at, dose, cancel, passTo, restart };
 }
 
+/** The row of a pump on `node`, as the acts of an operation with the key 0 show it. */
+async function firstPumpOn(plant, node) {
+  if (plant.acts.length === 0) {
+    const at = Math.round(plant.dateMs + 500);
+    plant.on(node, (mesh) => mesh.cascade({ payload: { key: 0 }, at }, { strategy: "parallel" }));
+    await plant.pass(1_000);
+  }
+  return plant.acts.find((act) => act.node === node).pump;
+}
+
+/** Trips or resets the breakers of these pumps' sectors. Simulated nodes share none. */
+function setBreakers(nodes, verb, pumps) {
+  for (const { mesh } of nodes)
+    for (const pump of pumps)
+      mesh.inside(() => void mesh.mainServices.guards.circuits[verb](`sector-${1 + (pump >> 1)}`));
+}
+
 describe("the lease", () => {
   test("acts wait for it within their window", async () => {
     const { plant, nodes, at, dose, passTo } = await plantOf(2);
@@ -80,27 +97,37 @@ describe("the lease", () => {
 });
 
 describe("a lost node", () => {
+  test("lets the agents catch up once whose skips it had or had not noted as the leader", async () => {
+    const { plant, nodes, byRole, dose, passTo } = await plantOf(3);
+    const [leader, late, silent] = byRole;
+    const skipped = [await firstPumpOn(plant, leader), await firstPumpOn(plant, late)];
+    dose(leader, { id: "dose" }, { catchUp: true, windowMs: 30_000 });
+    await passTo(-1_000);
+    setBreakers(nodes, "trip", skipped);
+    await passTo(-500);
+    plant.pause(silent, 7_000, [1]);
+    plant.pause(late, 1_800, [1]);
+    await passTo(1_400);
+    plant.kill(leader);
+    await passTo(9_000);
+    setBreakers(plant.alive, "reset", skipped);
+    await passTo(15_000);
+    expect(await plant.states()).toEqual(PUMPS.map(() => [0, 1]));
+  });
+
   test.each([-1_000, 1_500])(
     "lets no skipped agent catch up twice, if it led and is killed at T + %i ms",
     async (killMs) => {
       const { plant, byRole, dose, passTo } = await plantOf(3);
-      const onAll = (act) => {
-        for (const { mesh } of plant.alive)
-          mesh.inside(() => act(mesh.mainServices.guards.circuits));
-      };
       const [leader, ...others] = byRole;
-      const hostOf = (pump) => plant.acts.find((act) => act.pump === pump).node;
-      dose(leader, { payload: { key: 0 }, at: Math.round(plant.dateMs + 500) });
-      await plant.pass(1_000);
-      const skipped = PUMPS.find((pump) => hostOf(pump) === others[0]);
-      const sector = `sector-${1 + skipped / 2}`;
+      const skipped = await firstPumpOn(plant, others[0]);
       dose(leader, { id: "dose", aheadMs: 1_500 }, { catchUp: true, windowMs: 30_000 });
       await passTo(-2_000);
-      onAll((circuits) => void circuits.trip(sector));
+      setBreakers(byRole, "trip", [skipped]);
       // This keeps the first pass open.
       plant.pause(others[1], 7_000, [1]);
       await passTo(-1_200);
-      onAll((circuits) => circuits.reset(sector));
+      setBreakers(byRole, "reset", [skipped]);
       await passTo(killMs);
       plant.kill(leader);
       await passTo(15_000);

@@ -218,13 +218,14 @@ export async function operationStorm(seed: number, sabotage = (_node: SimulatedN
     if (cancelledDates.includes(at)) cancelOccurrence(at, key);
   }
 
-  /** If the cancellation is not confirmed by T, the occurrence may still end the catching up of the earlier ones. */
+  /** If the cancellation is not confirmed by T, the occurrence may still end the catching up of an earlier one. */
   function cancelOccurrence(at: number, key: number): void {
     time.later(at - plant.dateMs - 1_000, () => {
       const outcome = cancel(`dose@${new Date(at).toISOString()}`, key);
       time.later(Math.max(0, at - plant.dateMs - SKEW_MS), () => {
         if (outcome?.value !== undefined) return;
-        for (let earlier = FIRST_OCCURRENCE; earlier < key; earlier++) ledger.mayHaveEnded(earlier);
+        const earlier = dates.findLastIndex((date) => date < at && !cancelledDates.includes(date));
+        if (earlier >= 0) ledger.mayHaveEnded(FIRST_OCCURRENCE + earlier);
       });
     });
   }
