@@ -531,6 +531,12 @@ export class ActionOutcomes {
     this.#thread.spans.failTurn(cell, error);
   }
 
+  /** For a turn without an action: it creates no agent, and takes none out of its kind's selections. */
+  createNothing(activation: Activation): void {
+    if (activation.exists || this.#parts.table.isConfirmed(activation.row)) return;
+    this.keepAbsent(activation);
+  }
+
   /** Makes sure that this turn does not create the agent, which does not exist yet. Its next action then creates and lists it. */
   keepAbsent(activation: Activation): void {
     this.setListed(activation, false);

@@ -306,8 +306,11 @@ export class ActionRunner implements TurnSteps {
         activation.importStage !== undefined);
     if (needsLoad || activation.isMigrated)
       return this.#loadAndRun(activation, kind, message, cell);
-    // The call then expires in the mailbox.
-    if (this.#parts.abortedAsks.isNeedless(activation, cell.slot)) return new Postponed();
+    if (this.#parts.abortedAsks.isNeedless(activation, cell.slot)) {
+      this.#outcomes.createNothing(activation);
+      // The call then expires in the mailbox.
+      return new Postponed();
+    }
     const transaction = new Transaction(activation, kind, cell);
     const call = withoutHeader(message);
     if (call !== message) transaction.header = headerOf(message);

@@ -75,7 +75,7 @@ export class RunTurns {
     const own = this.#runOf(transaction, call, runs);
     const action = actionOf(call);
     if (header.run !== undefined && !isMeant(own, header)) {
-      this.#createNothing(activation);
+      this.#outcomes.createNothing(activation);
       return undefined;
     }
     if (own === undefined && changesNothing(transaction, action)) return NO_RUN;
@@ -185,19 +185,13 @@ export class RunTurns {
     return this.#outcomes.read(activation, cell, this.#outcomes.resultOutcome(transaction, result));
   }
 
-  /** A message about a run creates no agent, and takes none out of its kind's selections. */
-  #createNothing(activation: Activation): void {
-    if (activation.exists || this.#parts.table.isConfirmed(activation.row)) return;
-    this.#outcomes.keepAbsent(activation);
-  }
-
   /** The turn of a parent's request about its child. */
   #answerParent(transaction: Transaction, request: ChildRequest, runs: KeptRuns): TurnResult {
     const { activation, cell } = transaction;
     const child = runs.byOrigin.get(childOriginOf(request));
     const reply = (value: unknown): TurnResult =>
       this.#outcomes.read(activation, cell, ready(value));
-    this.#createNothing(activation);
+    this.#outcomes.createNothing(activation);
     if (child !== undefined && needsAttempt(request, child))
       return this.#first(
         transaction,

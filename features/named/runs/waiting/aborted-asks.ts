@@ -9,6 +9,7 @@ import { actionOf } from "../../../../base/api/named/call.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../../../mailbox/frame.ts";
 import { SLOT_AUX } from "../../../../mailbox/layout.ts";
 import type { Activation } from "../../activation.ts";
+import { storedArgumentsOf } from "../../arguments/worker-arguments.ts";
 import { fieldsOf, headerOf, withoutHeader } from "../../calls/call-header.ts";
 import type { ActionFunction } from "../../catalog.ts";
 import type { NamedThread } from "../../thread.ts";
@@ -50,7 +51,8 @@ export class AbortedAsks {
   hasActed(activation: Activation, slot: number): boolean {
     if (this.#interrupts.hasHit(activation, slot)) return true;
     const call = this.#isRedeliveredAsk(slot) ? readCall(this.#thread, slot) : undefined;
-    if (call === undefined) return false;
+    // The caller has deleted its large arguments.
+    if (call === undefined || storedArgumentsOf(call.message) !== undefined) return false;
     const { status = "ordinary" } = activation.runs?.byOrigin.get(call.origin) ?? {};
     return status === "ordinary" && this.#mayHaveHistory(activation, slot, call);
   }
