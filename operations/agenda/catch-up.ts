@@ -201,7 +201,8 @@ export class CatchUp {
           ? undefined
           : { ...set.encode(thread.view.topology.agents), selected, acted },
     });
-    if (store.put(withAgents(agents))) return;
+    const whole = withAgents(agents);
+    if (store.put(whole) || store.put({ ...whole, notedSkips: undefined })) return;
     thread.ports.log.error({ operation: record.request.id, missing: agents.size }, TOO_MANY);
     store.put(withAgents(new MissingSet()));
   }

@@ -65,8 +65,8 @@ export interface KeepingPorts {
  */
 export class RecordKeeping implements OperationObserver {
   readonly #ports: KeepingPorts;
-  /** The skipped agents of each first pass that have been noted as missing. They may have caught up since. */
-  readonly #noted = new WeakMap<OperationEntry, Set<number>>();
+  /** The skipped rows of each first pass that have been noted as missing, with their agents' names then. They may have caught up since. */
+  readonly #noted = new WeakMap<OperationEntry, Map<number, string | undefined>>();
 
   constructor(ports: KeepingPorts) {
     this.#ports = ports;
@@ -142,10 +142,10 @@ export class RecordKeeping implements OperationObserver {
   /** Those of an entry's skipped agents that are news. */
   #unnoted(entry: OperationEntry, skipped: Iterable<number>): number[] {
     if (entry.phase === "catching-up") return [...skipped];
-    const noted = this.#noted.get(entry) ?? new Set();
+    const noted = this.#noted.get(entry) ?? new Map();
     this.#noted.set(entry, noted);
     const rows = [...skipped].filter((row) => !noted.has(row));
-    for (const row of rows) noted.add(row);
+    for (const row of rows) noted.set(row, this.#ports.selector.nameAt(row));
     return rows;
   }
 
@@ -170,9 +170,9 @@ export class RecordKeeping implements OperationObserver {
 
   /** Stores that agents catch up early, and which skips of the open pass have been noted. False if nothing fits. */
   #storeNoted(entry: OperationEntry, record: AgendaRecord): boolean {
-    const { store, selector, thread } = this.#ports;
+    const { store, thread } = this.#ports;
     const noted = new MissingSet();
-    for (const row of this.#noted.get(entry) ?? []) noted.add(row, selector.nameAt(row));
+    for (const [row, name] of this.#noted.get(entry) ?? []) noted.add(row, name);
     const early = { ...record, hasEarlyCatchUp: true, notedSkips: undefined } as const;
     const notedSkips = noted.encode(thread.view.topology.agents);
     return store.put({ ...early, notedSkips }) || store.put(early);
